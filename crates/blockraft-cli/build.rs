@@ -1,4 +1,4 @@
-//! Warns of an optimised build with the RocksDB that `cargo xtask demo` and `cargo xtask test` download.
+//! Warns if an optimised build uses the prebuilt RocksDB that `cargo xtask demo` and `cargo xtask test` download.
 
 use std::env;
 

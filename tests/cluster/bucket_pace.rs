@@ -86,7 +86,7 @@ async fn the_cold_blocks_of_a_backup_share_their_requests() {
     let copied = node.dump(DumpOperation::Blocks { dump: 1, blocks }).await.unwrap();
     assert!(copied == DumpResult::Blocks((0..64).map(|number| Some(block(number).into_bytes())).collect()));
     let after = node.bucket_status().traffic;
-    // The chores make requests too.
+    // The background tasks make requests too.
     assert!(after.gets - before.gets < after.cold_reads - before.cold_reads, "{before:?} {after:?}");
     cluster.stop().await;
 }

@@ -1,4 +1,4 @@
-//! The transfers that bring small blocks to a member that was away.
+//! The transfers that bring small blocks to a member that was down.
 
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, BlockStore, HashCode};

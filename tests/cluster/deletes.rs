@@ -108,7 +108,7 @@ async fn a_block_put_again_while_its_bytes_are_given_back_keeps_them() {
 }
 
 /// If a body comes with the log again while the store still has the block, the body is not written a second time. Its
-/// room must be freed nevertheless: otherwise applying stops for good once the bound is full.
+/// budget must be freed nevertheless: otherwise applying stops permanently once the limit is reached.
 #[tokio::test(crate = "virtual_time")]
 async fn a_small_block_can_be_deleted_and_put_again_for_ever() {
     let cluster = Cluster::start_tuned(1, |config| {

@@ -1,4 +1,4 @@
-//! The mutable folders through several nodes at once.
+//! MFS through several nodes at once.
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
@@ -67,7 +67,7 @@ async fn until_pins(node: &Node, count: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn writers_on_all_nodes_change_one_file_beside_collections_and_lose_no_byte() {
     let cluster = Cluster::start(3).await;
-    // The first collection of a cluster waits for all open imports.
+    // The first garbage collection of a cluster waits for all open imports.
     cluster.node(cluster.leader().await).sweep(None, 1000).await.expect("collected");
     let writer = async |(first, node): (u8, &Node)| {
         for offset in (first..60).step_by(3) {

@@ -118,7 +118,7 @@ struct Operator {
     cluster: Cluster,
     observer: Observer,
     initial_members: Vec<NodeId>,
-    /// Whether the first node reports the other founders as removed.
+    /// Whether the first node reports the other initial members as removed.
     is_recovered: bool,
     /// Set until the operator has undone a mistaken recovery.
     after_undo: Option<AfterUndo>,

@@ -24,7 +24,7 @@ async fn put(node: &Node, seed: u8) -> [Cid; 2] {
     [Cid::v0(*block.multihash()).expect("sha2-256"), block.cid(Codec::DAG_PB)]
 }
 
-/// The leader applies the first command of `call`, and dies before the node `at` has the answer.
+/// The leader applies the first command of `call`, and dies before the node `at` has the response.
 async fn with_lost_response<T>(cluster: &mut Cluster, at: NodeId, call: impl Future<Output = T>) -> T {
     eventually("another node leads", TEST_TIMEOUT, || {
         cluster.node(at).transfer_leadership(NodeId(at.0 % 3 + 1));
@@ -34,7 +34,7 @@ async fn with_lost_response<T>(cluster: &mut Cluster, at: NodeId, call: impl Fut
     let leader = cluster.leader().await;
     cluster.level().await;
     let third = cluster.ids().find(|id| ![leader, at].contains(id)).expect("there are three");
-    // Reads go on, and the commit waits for the two followers' disks.
+    // Reads continue, and the commit waits for the two followers' disks.
     let stalls = [at, third].map(|id| cluster.member(id).stall_log(Duration::from_millis(100)));
     let before = cluster.node(leader).status().last_applied();
     let kill = async {

@@ -365,7 +365,7 @@ async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_orde
                 assert!(matches!(result, Err(WriteError::Refused(_))), "{number}: {result:?}");
                 continue;
             }
-            // Each block had the turn of its position in the call.
+            // Each block had the request id for its position in the call.
             assert_eq!(node.put_in(sequencer.request_id(first).plus(number), block.clone()).await, result);
             let expected = if number % 3 == 0 { Outcome::AlreadyPresent } else { Outcome::Created };
             assert_eq!(result.map(|written| written.outcome), Ok(expected), "{number}");

@@ -153,7 +153,7 @@ async fn with_a_fresh_follower(block: &Block) -> (Cluster, NodeId) {
     (cluster, follower)
 }
 
-/// Lets time pass as for a stopped process: the clocks go on, but at first no loop has ticked yet.
+/// Lets time pass as for a stopped process: the clocks advance, but at first no loop has ticked yet.
 async fn stand_still() {
     advance(STALL).await;
 }

@@ -1,4 +1,4 @@
-//! Snapshots: a member that needs compacted entries gets the state instead, while writes go on.
+//! Snapshots: a member that needs compacted entries gets the state instead, while writes continue.
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;

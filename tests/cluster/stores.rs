@@ -1,4 +1,4 @@
-//! Block stores in trouble: full, stalled, damaged or late, on some nodes or on most.
+//! Faulty block stores: full, stalled, damaged or late, on some nodes or on most.
 
 use core::time::Duration;
 
@@ -69,7 +69,7 @@ async fn a_follower_without_space_stops_no_put_and_catches_up_when_it_has_space(
     cluster.stop().await;
 }
 
-/// Under load, small blocks go beside the log, which needs room at the node that takes the put.
+/// Under load, small blocks go beside the log, which needs free space at the node that takes the put.
 #[tokio::test(crate = "virtual_time")]
 async fn a_follower_without_space_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;
@@ -233,7 +233,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     cluster.stop().await;
 }
 
-/// Bounds so small that a few seconds of load would far exceed them.
+/// Limits so small that a few seconds of load would far exceed them.
 fn cramped(config: &mut NodeConfig) {
     calm(config);
     let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
@@ -258,8 +258,8 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
             for node in cluster.running() {
                 let exchange = node.status().exchange;
                 let bounds = &exchange.bounds;
-                // Refusals begin once the bound is reached, so the last accepted block may exceed the bound. A node's
-                // own puts and fetches are written too, under separate bounds.
+                // Refusals begin once the limit is reached, so the last accepted block may exceed the limit. A node's
+                // own puts and fetches are written too, under separate limits.
                 let own = exchange.put_bytes;
                 let fetched = exchange.gate_fetch_bytes;
                 let pushed = exchange.arriving_bytes.saturating_sub(own + fetched);

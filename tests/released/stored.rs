@@ -1,6 +1,6 @@
 //! Data stored by the program of commit 868a06d, and by the `RaftNode` of 0.4.0 to 0.7.0, opened by the current code.
 //!
-//! The certificates of the clusters expire in December 2031. By then the authority in each cluster's folder has to
+//! The certificates of the clusters expire in December 2031. By then the authority in each cluster's directory has to
 //! issue new ones.
 
 mod archive;

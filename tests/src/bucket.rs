@@ -33,13 +33,13 @@ pub struct TestBucket {
 pub enum Fault {
     /// Every request is refused.
     ExpiredKey,
-    /// No request is answered.
+    /// No request gets a response.
     Silence,
     /// Packs are stored with a flipped bit.
     Garbling,
-    /// Reads of packs get no answer.
+    /// Reads of packs get no response.
     SilentPacks,
-    /// Another, empty bucket answers.
+    /// Another, empty bucket responds.
     OtherServer,
 }
 
@@ -69,10 +69,10 @@ impl TestBucket {
         nodes.for_each(|node| self.equip(node));
     }
 
-    /// The keys below a subfolder of any cluster's folder, with their bytes.
+    /// The keys below a subprefix of any cluster's prefix, with their bytes.
     ///
     /// # Panics
-    /// Never: a store in memory answers at once.
+    /// Never: a store in memory responds at once.
     #[must_use]
     pub fn objects_in(&self, subprefix: &str) -> BTreeMap<String, Bytes> {
         let inside = self.objects.list("").try_filter(|info| core::future::ready(info.key.contains(subprefix)));
@@ -98,7 +98,7 @@ impl TestBucket {
     }
 }
 
-/// Packs of eight [blocks](block), room for 64, and no long waits.
+/// Packs of eight [blocks](block), space for 64, and no long waits.
 pub fn brisk(policy: &mut ColdPolicy) {
     policy.local_bytes = Some(64 * BLOCK_BYTES);
     policy.beat = Duration::from_millis(10);
@@ -211,5 +211,5 @@ impl ObjectStore for Access {
 /// The length of a [`block`].
 pub const BLOCK_BYTES: u64 = 8_000;
 
-/// How long the chores may take on a busy machine.
+/// How long the background tasks may take on a busy machine.
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -264,7 +264,7 @@ impl Cluster {
         self.member_mut(id).node = Some(node);
     }
 
-    /// Lets a crashed member go on alone at its next start. The other members keep their own history.
+    /// Lets a crashed member continue alone at its next start. The other members keep their own history.
     ///
     /// # Panics
     /// If the recovery is refused.

@@ -10,7 +10,7 @@ use blockraft_blocks::{
 };
 use tokio::sync::watch;
 
-/// A wrapper around a store in memory, without trouble at first.
+/// A wrapper around a store in memory, without a fault at first.
 #[derive(Debug)]
 pub struct ControlledStore {
     inner: Arc<MemoryStore>,
@@ -22,33 +22,33 @@ pub struct ControlledStore {
     keeps_checksums: bool,
 }
 
-/// The trouble of a store.
+/// The fault of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreFault {
-    /// No trouble.
+    /// No fault.
     None,
-    /// Puts find room only in the reserve; deletes and reads go on.
+    /// Puts find space only in the reserve; deletes and reads continue.
     Full,
     /// A store with so many blocks takes no more, not even into the reserve.
     Small {
         /// The capacity.
         blocks: u64,
     },
-    /// Writes hang until the trouble changes; reads go on.
+    /// Writes hang until the fault changes; reads continue.
     Stalled,
-    /// Writes fail, as after a failed sync; reads go on.
+    /// Writes fail, as after a failed sync; reads continue.
     Broken,
-    /// Reads of bytes hang until the trouble changes; writes go on.
+    /// Reads of bytes hang until the fault changes; writes continue.
     Unresponsive,
     /// All reads find damage, however often the blocks are written again.
     Rotten,
-    /// Closing hangs until the trouble changes; all else goes on.
+    /// Closing hangs until the fault changes; all else continues.
     StalledClose,
-    /// Listings hang until the trouble changes; all else goes on.
+    /// Listings hang until the fault changes; all else continues.
     StalledList,
 }
 
-/// Whether a put finds room.
+/// Whether a put finds free space.
 enum FreeSpace {
     Enough,
     Reserve,
@@ -56,7 +56,7 @@ enum FreeSpace {
 }
 
 impl ControlledStore {
-    /// Wraps `inner`, without trouble.
+    /// Wraps `inner`, without a fault.
     ///
     /// With `keeps_checksums` the store relies on the hashes of peers.
     #[must_use]
@@ -71,7 +71,7 @@ impl ControlledStore {
         }
     }
 
-    /// Sets the trouble of the store.
+    /// Sets the fault of the store.
     ///
     /// Hanging writes look again.
     pub fn set(&self, fault: StoreFault) {
@@ -94,7 +94,7 @@ impl ControlledStore {
         self.closes.load(Ordering::Relaxed)
     }
 
-    /// Waits while writes hang, then returns whether puts find room.
+    /// Waits while writes hang, then returns whether puts find free space.
     async fn writable(&self) -> Result<FreeSpace, WriteError> {
         let mut fault = self.fault.subscribe();
         let found = *fault.wait_for(|fault| *fault != StoreFault::Stalled).await.expect("the sender lives in self");

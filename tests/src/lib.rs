@@ -6,9 +6,9 @@
 //!
 //! Most tests run in [`virtual_time`]. A few use real threads, to cover the node's threads and the races between them.
 //!
-//! # Where it stands
+//! # Dependencies
 //!
-//! Floor 5: the harness uses all other crates, and only tests use the harness. A second harness doesn't exist.
+//! The harness uses all other crates, and only tests use the harness.
 
 pub mod aged_transport;
 pub mod bucket;

@@ -1,11 +1,11 @@
-//! The folder in the user's home for files that are built once per machine.
+//! The directory in the user's home for files that are built once per machine.
 
 use std::fs::{self, File, TryLockError};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 
-/// `blockraft` in the user's cache folder, created if need be.
+/// `blockraft` in the user's cache directory, created if need be.
 pub fn dir() -> Result<PathBuf> {
     let caches = match std::env::var_os("XDG_CACHE_HOME") {
         Some(dir) => PathBuf::from(dir),

@@ -1,9 +1,9 @@
 //! `cargo xtask demo`: shows the purpose of the store, on this machine and with real files.
 //!
 //! The demo takes a minute or two. Three processes form a cluster. A tree of files goes in as blocks and comes back
-//! from another node. In the middle of writing, the leader is killed, and the writes go on without it. The node comes
-//! back and catches up, and at the end every acknowledged block is read from every node. No process is left running
-//! unless `--keep` is given. With `--library`, the members are `RaftNode`s instead of IPFS nodes.
+//! from another node. In the middle of writing, the leader is killed, and the writes continue without it. The node
+//! comes back and catches up, and at the end every acknowledged block is read from every node. No process is left
+//! running unless `--keep` is given. With `--library`, the members are `RaftNode`s instead of IPFS nodes.
 
 pub(crate) mod library;
 mod report;

@@ -22,7 +22,7 @@ pub(crate) struct E2eCommand {
 }
 
 impl E2eCommand {
-    /// Replaces this process, so that signals and the exit code are those of the trial.
+    /// Replaces this process, so that signals and the exit code are those of the end-to-end test.
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let name = std::env::args_os().nth(1);
         Err(Command::new(build(workspace)?).args(name).args(self.options).exec()).context("can't start xtask-e2e")

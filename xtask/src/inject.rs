@@ -1,16 +1,16 @@
-//! Adds known mistakes to the text of a source file.
+//! Adds the listed mutations to the text of a source file.
 //!
-//! Each wrong text goes beside the right text, behind a check at run time whether the mistake is chosen.
+//! Each mutated text goes beside the original text, behind a check at run time whether the mutation is chosen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::mutations::{Mutation, MutationSite, with_plain_line_ends};
 
-/// The change of a single file by a mistake.
+/// The change of a single file by a mutation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change<'a> {
-    /// The mistake's number in its crate, used by the check at run time.
+    /// The mutation's number in its crate, used by the check at run time.
     pub(crate) number: usize,
     pub(crate) mutation: &'a Mutation,
     pub(crate) site: &'a MutationSite,
@@ -26,13 +26,13 @@ pub(crate) struct SiteMismatch<'a> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reason {
-    /// The right text occurs so often, instead of once.
+    /// The original text occurs so often, instead of once.
     Found { times: usize },
-    /// The right text overlaps the right text of another mistake, and is not the same.
+    /// The original text overlaps the original text of another mutation, and is not the same.
     Overlaps { name: String },
 }
 
-/// The text of a source file with all `changes`. Unless a mistake is chosen, the code behaves as before.
+/// The text of a source file with all `changes`. Unless a mutation is chosen, the code behaves as before.
 ///
 /// # Errors
 ///
@@ -75,10 +75,10 @@ pub(crate) fn inject<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, V
     Ok(injected)
 }
 
-/// Checks for each mistake in turn; the last branch is the right text.
+/// Checks for each mutation in turn; the last branch is the original text.
 fn choice(before: &str, original: &str, changes: &[Change<'_>]) -> String {
     let asked = changes.iter().map(|Change { number, site, .. }| {
-        // The wrong text is on a separate line, since it may end with a comment.
+        // The mutated text is on a separate line, since it may end with a comment.
         format!("if crate::mutations::is_made({number}) {{\n{}\n}} else ", site.mutated)
     });
     let choice = format!("{}{{\n{original}\n}}", asked.collect::<String>());

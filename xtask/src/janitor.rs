@@ -29,7 +29,8 @@ impl Janitor {
 /// The run holds the other end of `life` and writes nothing. When the run ends, the kernel closes `life`.
 fn clean_after(mut life: impl Read, dir: &Path) -> Result<()> {
     let _ = life.read_to_end(&mut Vec::new());
-    // The lock is released at about the same moment. After an orderly end, the folder is gone, or was kept on purpose.
+    // The lock is released at about the same moment. After an orderly end, the directory is gone, or was kept on
+    // purpose.
     let removal = wait::until(DYING_TIME_MAX, || match leftovers::remove_if_dead(dir) {
         Ok(Removal::Alive) => None,
         ended => Some(ended),

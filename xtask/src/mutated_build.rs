@@ -1,10 +1,10 @@
-//! Builds in which known mistakes can be switched on.
+//! Builds in which mutations can be switched on.
 //!
-//! No source file contains a mistake. `tests/mutations` lists them, and the build compiles a copy of the sources in
-//! which each mistake can be chosen at run time. For members of the workspace, cargo calls a script in front of
-//! `rustc`, and the script replaces the crate by its copy. Dependencies are shared with every other build
-//! that selects the same packages. So that selecting the whole workspace costs little, the script replaces all crates
-//! that neither the simulator nor a test for mistakes needs by an empty file.
+//! No source file contains a mutation. `tests/mutations` lists them, and the build compiles a copy of the sources in
+//! which each mutation can be chosen at run time. For members of the workspace, cargo calls a script in front of
+//! `rustc`, and the script replaces the crate by its copy. Dependencies are shared with every other build that selects
+//! the same packages. So that selecting the whole workspace costs little, the script replaces all crates that neither
+//! the simulator nor a test for mutations needs by an empty file.
 
 pub(crate) mod selection;
 pub(crate) mod sources;
@@ -20,8 +20,8 @@ use anyhow::{Context, Result};
 use crate::mutated_build::selection::Selection;
 use crate::workspace::{Member, Workspace};
 
-/// Makes `cargo` build with mistakes that can be switched on. The programs go to the returned folder, never to the
-/// folder of programs without mistakes.
+/// Makes `cargo` build with mutations that can be switched on. The programs go to the returned directory, never to the
+/// directory of programs without mutations.
 pub(crate) fn build_with(cargo: &mut Command, workspace: &Workspace) -> Result<PathBuf> {
     let target = workspace.root().join("target/mutations");
     let selection = Selection::find(workspace)?;
@@ -63,8 +63,8 @@ fn needed<'a>(members: &'a [Member], tested: &BTreeSet<&'a str>) -> BTreeSet<&'a
     needed
 }
 
-/// The arguments are a command line of `rustc`. Lints are capped, since wrong texts leave variables unused, and worse.
-/// Few tests of each binary run, so only the binaries of `opt-level = 2` repay their optimisation.
+/// The arguments are a command line of `rustc`. Lints are capped, since mutated texts leave variables unused, and
+/// worse. Few tests of each binary run, so only the binaries of `opt-level = 2` repay their optimisation.
 const IN_FRONT_OF_RUSTC: &str = r#"#!/bin/sh
 sources=${0%/*}/sources
 empty=${0%/*}/empty.rs

@@ -1,6 +1,6 @@
-//! The list of known mistakes in `tests/mutations`.
+//! The list of mutations in `tests/mutations`.
 //!
-//! For every mistake, the list names the effect, the source, the tests that must notice the mistake, and the source
+//! For every mutation, the list names the effect, the source, the tests that must notice the mutation, and the source
 //! texts to change.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-/// A known mistake, which a test build can be told to make.
+/// A mutation: a known bug that a test build can enable.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Mutation {
@@ -17,22 +17,22 @@ pub(crate) struct Mutation {
     pub(crate) description: String,
     /// A fault or a rule of `sources.toml`.
     pub(crate) source: String,
-    /// `simulator`, or the package with the tests that must notice the mistake.
+    /// `simulator`, or the package with the tests that must notice the mutation.
     pub(crate) detected_by: String,
     #[serde(rename = "site")]
     pub(crate) places: Vec<MutationSite>,
-    /// The file that lists the mistake.
+    /// The file that lists the mutation.
     #[serde(skip)]
     pub(crate) list: String,
 }
 
-/// A source text that a mistake changes.
+/// A source text that a mutation changes.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MutationSite {
     /// Relative to the root of the repository.
     pub(crate) file: String,
-    /// The text directly before the right text, needed if the right text alone occurs more than once.
+    /// The text directly before the original text, needed if the original text alone occurs more than once.
     #[serde(default)]
     pub(crate) after: String,
     /// An expression, or whole statements. Empty if the file only gets the items in `append`.
@@ -40,7 +40,7 @@ pub(crate) struct MutationSite {
     pub(crate) original: String,
     #[serde(default)]
     pub(crate) mutated: String,
-    /// Items that only the wrong texts need, appended to the file.
+    /// Items that only the mutated texts need, appended to the file.
     #[serde(default)]
     pub(crate) append: String,
 }
@@ -50,11 +50,11 @@ pub(crate) fn is_listed(path: &str) -> bool {
     path.strip_prefix(DIRECTORY).is_some_and(|name| name.ends_with(".toml"))
 }
 
-/// Reads the list from its files, given as paths and texts. The mistakes keep the order of the files.
+/// Reads the list from its files, given as paths and texts. The mutations keep the order of the files.
 ///
 /// # Errors
 ///
-/// If a file is malformed, two mistakes have the same name, or a source isn't explained.
+/// If a file is malformed, two mutations have the same name, or a source isn't explained.
 pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Vec<Mutation>> {
     let mut mutations = Vec::new();
     let mut sources = BTreeMap::new();
@@ -95,7 +95,7 @@ struct ListFile {
     mistakes: Vec<Mutation>,
 }
 
-/// The folder of the list.
+/// The directory of the list.
 pub(crate) const DIRECTORY: &str = "tests/mutations/";
 
 /// Explains the numbers of faults and rules.

@@ -1,7 +1,7 @@
 //! `cargo xtask sim`: runs whole nodes in one thread with virtual time, seed after seed.
 //!
 //! The simulator is a separate program, `blockraft-sim`, with the same arguments. For `--seeded-bugs` and `--bug` it is
-//! built with known mistakes that can be switched on, in a separate target folder.
+//! built with listed mutations that can be switched on, in a separate target directory.
 
 pub(crate) mod raft;
 

@@ -105,7 +105,7 @@ impl Walk {
         self.code(&inner);
     }
 
-    /// Reads the code that begins with `word` at `at`; returns the place behind it.
+    /// Reads the code that begins with `word` at `at`; returns the index after it.
     fn word(&mut self, tokens: &[TokenTree], at: usize, word: &Ident) -> usize {
         let before = at.checked_sub(1).and_then(|before| tokens.get(before));
         let goes_on = match before {

@@ -36,7 +36,7 @@ pub struct Member {
 }
 
 impl Workspace {
-    /// The workspace of the calling `cargo`, else the workspace around the current folder, else the workspace of the
+    /// The workspace of the calling `cargo`, else the workspace around the current directory, else the workspace of the
     /// build.
     pub fn find() -> Result<Self> {
         let built_from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_owned);

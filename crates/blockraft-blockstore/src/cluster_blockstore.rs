@@ -1,4 +1,4 @@
-//! The trait over a client: CIDs, batches and errors.
+//! Implements `Blockstore` on top of a client: converts CIDs and errors, and splits puts into batches.
 
 use std::error::Error as StdError;
 
@@ -23,7 +23,7 @@ impl ClusterBlockstore {
         Self { client }
     }
 
-    /// The client, for all that the trait lacks.
+    /// The underlying client, for operations that the trait doesn't offer.
     #[must_use]
     pub const fn client(&self) -> &Client {
         &self.client
@@ -92,7 +92,7 @@ impl Blockstore for ClusterBlockstore {
     }
 }
 
-/// The block of `data`, if `cid` names those bytes; `None` for an identity CID.
+/// Checks that `data` matches `cid`, and returns it as a block; `None` for an identity CID.
 fn checked<const S: usize>(cid: &CidGeneric<S>, data: &[u8]) -> Result<Option<Block>> {
     let cid = Cid::try_from(cid).map_err(|error| invalid(&error))?;
     let block = Block::for_cid(&cid, data.to_vec()).map_err(|error| invalid(&error))?;
@@ -114,14 +114,14 @@ fn failed(error: &(dyn StdError + 'static)) -> Error {
     Error::FatalDatabaseError(in_full(error))
 }
 
-/// The error with all its causes: the errors of the trait have no source.
+/// Formats the error with all its causes, because the trait's error type can't hold a source.
 fn in_full(error: &(dyn StdError + 'static)) -> String {
     let causes = core::iter::successors(Some(error), |&error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-/// Blocks of one batch of [`Blockstore::put_many_keyed`].
+/// The maximum number of blocks in one batch of [`Blockstore::put_many_keyed`].
 const BATCH_BLOCKS: usize = 4_096;
 
-/// The bytes from which on a batch is full.
+/// A batch is full once it has this many bytes.
 const BATCH_BYTES: usize = 32 << 20;

@@ -1,4 +1,4 @@
-//! The trait over a lone node in memory, through QUIC.
+//! The trait over a single node in memory, through QUIC.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

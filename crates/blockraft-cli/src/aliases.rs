@@ -1,8 +1,8 @@
-//! Accepts both usual spellings of the subcommands that list and remove.
+//! Accepts both `ls` and `list`, and both `rm` and `remove`, as subcommands.
 
 use clap::Command;
 
-/// Gives every `ls`, `list`, `rm` and `remove` below `command` the other spelling as an alias.
+/// Gives every `ls`, `list`, `rm` and `remove` below `command` its short or long form as an alias.
 pub(crate) fn with_aliases(command: Command) -> Command {
     let other = match command.get_name() {
         "ls" => "list",

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use crate::output::OutputFormat;
 use crate::size;
 
-/// A line that is visible only on a terminal, never with JSON, and that goes with the value.
+/// A progress line that is shown only on a terminal, never with JSON, and is cleared on drop.
 #[derive(Debug)]
 pub(crate) struct BlockCounter {
     line: ProgressBar,
@@ -33,7 +33,7 @@ impl BlockCounter {
         self.line.suspend(print);
     }
 
-    /// Shows how far the pin of `root` has come until `pinning` ends.
+    /// Shows the progress of the pin of `root` until `pinning` completes.
     pub(crate) async fn of_pin<T>(self, client: &Client, root: &Cid, pinning: impl Future<Output = T>) -> T {
         let mut pinning = Box::pin(pinning);
         loop {
@@ -50,7 +50,7 @@ impl BlockCounter {
     }
 
     async fn look(&self, client: &Client, root: &Cid) {
-        // The request for the pin reports failures.
+        // Errors are ignored here, because the pin request itself reports them.
         let pins = client.pin_set().covering(root, None).await.unwrap_or_default().pins;
         let own = pins.iter().find(|found| !found.pin.is_complete && found.pin.root.multihash() == root.multihash());
         match own.and_then(|found| found.progress) {

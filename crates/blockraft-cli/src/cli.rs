@@ -186,19 +186,19 @@ pub(crate) fn program() -> clap::Command {
 pub(crate) enum Invocation {
     /// A command for users.
     Command(Box<Cli>),
-    /// The man pages and completions, in a new folder.
+    /// Write the man pages and completions into a new directory.
     Manual(PathBuf),
 }
 
 impl Invocation {
-    /// Parses the command line, and ends the process if the arguments are invalid.
+    /// Parses the command line, and exits if the arguments are invalid.
     pub(crate) fn read() -> Self {
         Self::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|error| error.exit())
     }
 
-    /// Parses `line`, which begins with the program's name. Help and version come as errors, as from clap.
+    /// Parses `line`, which begins with the program's name. Like clap, returns help and version output as errors.
     ///
-    /// The command `write-manual` is no part of [`Cli`], so neither man pages nor completions mention the command.
+    /// The command `write-manual` isn't part of [`Cli`], so neither man pages nor completions mention it.
     pub(crate) fn parse(line: &[OsString]) -> Result<Self, clap::Error> {
         let dir = Arg::new("DIR").required(true).value_parser(clap::value_parser!(PathBuf));
         let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(dir);
@@ -219,7 +219,7 @@ impl Cli {
         if self.json { OutputFormat::Json } else { OutputFormat::Text }
     }
 
-    /// Starts the traces to standard error.
+    /// Starts logging to standard error.
     pub(crate) fn trace(&self) {
         let filter = match self.verbosity() {
             0 => "error",
@@ -242,20 +242,20 @@ impl Cli {
             .init();
     }
 
-    /// The number of `-v`, and one more for a node.
+    /// The number of `-v` flags, plus one for `serve`.
     fn verbosity(&self) -> u8 {
         self.verbose.saturating_add(matches!(self.command, Command::Serve(_)).into())
     }
 }
 
-/// The filter that `told` describes, or `otherwise` if `told` is empty or no filter: compose files unset variables with
-/// an empty value, which `EnvFilter` reads as "no traces at all".
+/// Parses the log filter `told`, and falls back to `otherwise` if it is empty or invalid. Compose files unset a
+/// variable by giving it an empty value, which `EnvFilter` would read as "log nothing".
 fn trace_filter(told: Option<&str>, otherwise: &str) -> EnvFilter {
     let told = told.filter(|told| !told.trim().is_empty());
     told.and_then(|told| EnvFilter::try_new(told).ok()).unwrap_or_else(|| EnvFilter::new(otherwise))
 }
 
-/// The hidden command for those who make packages.
+/// The hidden command for packagers.
 const WRITE_MANUAL: &str = "write-manual";
 
 const COMPLETIONS_HELP: &str = "\

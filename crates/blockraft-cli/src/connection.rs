@@ -55,24 +55,24 @@ enum ConsistencyName {
 }
 
 impl ConnectionArguments {
-    /// The time limit of one request.
+    /// The timeout of one request.
     pub(crate) const fn time_max(&self) -> Duration {
         Duration::from_secs(self.timeout)
     }
 
-    /// The members that the client folder names; empty if the folder can't be read.
+    /// The members listed in the client credentials directory; empty if it can't be read.
     pub(crate) fn saved_members(&self) -> Vec<MemberAddress> {
         ClientConfig::load(&self.dir).map(|config| config.members).unwrap_or_default()
     }
 
-    /// Writes `members` into the client folder.
+    /// Writes `members` into the client credentials directory.
     pub(crate) fn save_members(&self, members: &[MemberAddress]) -> Result<(), CommandError> {
         let config = ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?;
         let attempt = "updating the client credentials";
         config.save_members(&self.dir, members).map_err(|error| CommandError::failed(attempt, &error))
     }
 
-    /// The number of days until the client's own certificate ends.
+    /// The number of days until the client's own certificate expires.
     pub(crate) fn certificate_days(&self) -> Option<i64> {
         Some(ClientConfig::load(&self.dir).ok()?.credentials.validity().ok()?.days_left())
     }
@@ -82,7 +82,7 @@ impl ConnectionArguments {
         self.node.is_some()
     }
 
-    /// The number of days until the newest authority that the client trusts ends.
+    /// The number of days until the newest CA certificate that the client trusts expires.
     pub(crate) fn authority_days(&self) -> Option<i64> {
         Some(ClientConfig::load(&self.dir).ok()?.credentials.authority_validity().ok()?.days_left())
     }
@@ -115,7 +115,7 @@ impl ConnectionArguments {
         }
     }
 
-    /// Asks all members for the names, also members that the client folder lacks.
+    /// Asks all members for the member names, including members that the client credentials directory doesn't list.
     pub(crate) async fn names(&self) -> Result<MemberNames, CommandError> {
         let client = self.connect_with(None).await?;
         let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
@@ -123,7 +123,7 @@ impl ConnectionArguments {
         self.names_from(&nodes, &recorded).await
     }
 
-    /// Asks the members that have just answered for the names of all, and fills the gaps from the `recorded` names.
+    /// Asks the members that have just responded for all member names, and fills the gaps from the `recorded` names.
     pub(crate) async fn names_from(
         &self,
         nodes: &[QueriedMember],
@@ -136,7 +136,7 @@ impl ConnectionArguments {
         Ok(names)
     }
 
-    /// Connects to `node`, or to another member if `node` doesn't answer.
+    /// Connects to `node`, or to another member if `node` doesn't respond.
     pub(crate) async fn connect_first_to(&self, node: NodeId) -> Result<Client, CommandError> {
         self.connect_with(Some(node)).await
     }
@@ -146,7 +146,7 @@ impl ConnectionArguments {
         Client::connect_within(config, self.time_max()).await.map_err(|error| CommandError::connect(&error))
     }
 
-    /// The contents of the client folder, with the time limit of the command line.
+    /// The configuration from the client credentials directory, with the timeout from the command line.
     pub(crate) fn config(&self) -> Result<ClientConfig, CommandError> {
         let mut config = ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?;
         config.options.request_time_max = Duration::from_secs(self.timeout);
@@ -161,7 +161,7 @@ impl ConnectionArguments {
     }
 }
 
-/// A process runs one command, and each command has these arguments at a different place.
+/// A global suffices, since a process runs one command. Each command nests these arguments differently.
 static IN_USE: OnceLock<ConnectionArguments> = OnceLock::new();
 
 impl ConsistencyArgument {
@@ -188,7 +188,7 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, String> {
     }
 }
 
-/// Parses the path of a file or folder: `CID/a`, `/ipfs/CID/a`, `ipfs://CID/a` or the address of a gateway.
+/// Parses the path of a file or directory: `CID/a`, `/ipfs/CID/a`, `ipfs://CID/a` or the address of a gateway.
 pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
     trimmed(text).parse().map_err(|error| match error {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
@@ -207,7 +207,7 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
     })
 }
 
-/// Takes off the byte order mark, spaces, quotes and line ends that lists and clipboards put around a CID or an address.
+/// Strips the byte order mark, spaces, quotes and line ends that lists and clipboards put around a CID or an address.
 ///
 /// The last name of a path stays as it is: names may end with a space, and macOS has files called `Icon\r`.
 fn trimmed(text: &str) -> &str {

@@ -1,4 +1,4 @@
-//! The program's exit codes, and failures with a hint for the user.
+//! The program's exit codes, and errors with a hint for the user.
 
 use std::error::Error;
 use std::fmt;
@@ -15,7 +15,7 @@ use blockraft_transport_quic::pki::credentials::CredentialsError;
 
 use crate::validity;
 
-/// The exit codes, ordered by precedence: of several results, the greatest counts.
+/// The exit codes, ordered by precedence: of several results, the greatest wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Exit {
     /// Done.
@@ -133,7 +133,7 @@ impl CommandError {
 /// The cause of `error`, if members were reached and none carried out the request in time.
 pub(crate) fn timeout_behind<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a Unavailable> {
     let unavailable = internal::causes(error).find_map(|cause| match cause.downcast_ref() {
-        // All other errors have it as their source.
+        // `BucketError` needs a special case. All other errors have the `Unavailable` as their source.
         Some(BucketError::Unavailable(unavailable)) => Some(unavailable),
         _ => cause.downcast_ref(),
     });
@@ -178,7 +178,7 @@ impl Exit {
         }
     }
 
-    /// Ends the process immediately, whatever its threads are doing, as a crash would; output must be flushed before.
+    /// Exits immediately, whatever its threads are doing, as a crash would; output must be flushed before.
     ///
     /// Returning from `main` would run the destructors of RocksDB's static objects while other threads still use them.
     /// Now and then the process would abort, and the exit code would be lost.

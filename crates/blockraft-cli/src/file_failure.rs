@@ -1,4 +1,4 @@
-//! Failures of commands on files and graphs, with the exit code of the cause.
+//! Errors of commands on files and DAGs, with the exit code of the cause.
 
 use std::error::Error;
 
@@ -10,12 +10,12 @@ use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
 use crate::exit::{CommandError, Exit, of_unavailable};
 
-/// A failed attempt. The exit code and the hint follow from the first known cause.
+/// The error for a failed attempt. The first recognised cause determines the exit code and the hint.
 pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> CommandError {
     let mut failure = CommandError::failed(attempt, error);
     let mut next = Some(error);
     while let Some(cause) = next {
-        // A shared cause is an error of its own, around the real one.
+        // A shared `Cause` only wraps the real error, so unwrap it.
         let cause: &(dyn Error + 'static) = match cause.downcast_ref::<Cause>() {
             Some(shared) => &**shared,
             None => cause,

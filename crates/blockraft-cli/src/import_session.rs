@@ -1,4 +1,4 @@
-//! Reports on the import, the pins and the reference of added graphs.
+//! The import that protects added DAGs, and the reports on their pins and reference.
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, DagError, Import, PinOptions, PinOutcome, PinSet};
@@ -51,14 +51,14 @@ impl ImportSession {
         Ok(Self { client: client.clone(), import, reference: None, staging: StagingPin::default(), terms })
     }
 
-    /// Leaves the reference as it is, because not all was stored.
+    /// Leaves the reference unchanged, because not everything was stored.
     pub(crate) fn leave_reference(&mut self, output: &Output) {
         if let Some(name) = self.reference.take() {
             output.complain(format_args!("the reference {} wasn't changed", escaped(name)));
         }
     }
 
-    /// Ends the import without pins. An open import would keep all later blocks from collection until its expiry.
+    /// Ends the import without pins. An open import would protect all later blocks from GC until it expires.
     pub(crate) async fn abandon(self) {
         self.import.end().await;
     }

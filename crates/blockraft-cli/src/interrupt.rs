@@ -1,4 +1,4 @@
-//! Ends a command at SIGINT, SIGTERM or SIGHUP, after the command has cleaned up.
+//! Stops a command on SIGINT, SIGTERM or SIGHUP, after the command has cleaned up.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -18,7 +18,7 @@ use tracing::info;
 
 use crate::exit::{CommandError, Exit};
 
-/// Lets these signals end the first process of a container, which the kernel exempts from their default action.
+/// Makes these signals terminate the first process of a container, which the kernel exempts from their default action.
 pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError> {
     if std::process::id() == 1 {
         for &number in signals {
@@ -29,9 +29,10 @@ pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError>
     Ok(())
 }
 
-/// Runs a command. A signal drops the command, whose values clean up, and then ends the process as that signal does.
+/// Runs a command. A signal drops the command's future, so that its destructors clean up, and then terminates the
+/// process as that signal would.
 ///
-/// A second signal ends the process at once.
+/// A second signal terminates the process immediately.
 pub(crate) async fn interruptible(
     command: impl Future<Output = Result<Exit, CommandError>>,
 ) -> Result<Exit, CommandError> {
@@ -50,7 +51,7 @@ pub(crate) async fn interruptible(
     die(signal)
 }
 
-/// Lets a signal wait until the client has ended its imports.
+/// Delays the exit on a signal until the client has ended its imports.
 pub(crate) fn await_imports_of(client: &Client) {
     IMPORTER.get_or_init(|| client.clone());
 }
@@ -83,7 +84,8 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
     let ignored = ignored_signals();
     let mut signals = FuturesUnordered::new();
     for number in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|number| ignored & (1 << (number - 1)) == 0) {
-        // Handlers run in the order of their registration: the first signal is judged before the task hears of it.
+        // Handlers run in the order of their registration, so this one checks `IS_FATAL` before the task is notified of
+        // the first signal.
         register_conditional_default(number, Arc::clone(&IS_FATAL))?;
         let mut arrivals = signal(SignalKind::from_raw(number))?;
         signals.push(async move { arrivals.recv().await.map(|()| number) });
@@ -108,7 +110,7 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
 fn ignored_signals() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // Without the mask, a hang-up is left as it is.
+    // If the mask can't be read, treat SIGHUP as ignored, so that its handling stays unchanged.
     mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(1 << (SIGHUP - 1))
 }
 
@@ -120,14 +122,14 @@ fn die(signal: i32) -> ! {
     exit(128 + signal)
 }
 
-/// Whether a signal ends the process at once, because no command needs to clean up.
+/// Whether a signal terminates the process immediately, because no command needs to clean up.
 static IS_FATAL: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
 
 /// The one client of a command that opens imports.
 static IMPORTER: OnceLock<Client> = OnceLock::new();
 
-/// A second signal within this time is taken for the first.
+/// A second signal within this time is treated as a duplicate of the first.
 const ECHO_TIME: Duration = Duration::from_millis(200);
 
-/// A little longer than a client waits for the end of its imports.
+/// Slightly longer than a client waits for its imports to end.
 const CLEAN_UP_TIME_MAX: Duration = Duration::from_secs(6);

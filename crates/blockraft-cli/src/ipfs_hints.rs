@@ -1,4 +1,4 @@
-//! Answers commands and options of `ipfs` with their counterparts.
+//! Suggests this program's equivalents when a user types commands or options of `ipfs`.
 
 mod table;
 
@@ -9,9 +9,9 @@ use clap::{Command, Error};
 
 use self::table::{COMMANDS, OPTIONS, SURPLUS};
 
-/// The error to show instead of `refusal`, if the refused `line` is a habit from `ipfs`.
+/// The error to show instead of `refusal`, if the rejected `line` uses a command or option of `ipfs`.
 ///
-/// The new error lacks clap's own tips, which go by spelling: `repo` resembles `recover`.
+/// The new error omits clap's own tips, which suggest similar words: `repo` resembles `recover`.
 pub(crate) fn explain(program: &Command, line: &[OsString], refusal: &Error) -> Option<Error> {
     if !refusal.use_stderr() {
         return None;

@@ -34,7 +34,7 @@ pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), CommandError> {
         .map_err(|error| CommandError::failed(format_args!("writing {}", path.display()), &error))
 }
 
-/// Refuses a standard output that is no place for a key.
+/// Refuses to print a key if standard output is unsuitable for one.
 pub(crate) fn check_stdout(format: OutputFormat) -> Result<(), CommandError> {
     let reason = match format {
         OutputFormat::Json => "a private key can't be printed as JSON",
@@ -50,7 +50,7 @@ pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Command
     output.bytes(key.expose())
 }
 
-/// Makes a file behind standard output private. Every command calls this before it prints a secret.
+/// If standard output is a file, makes it private. Every command calls this before it prints a secret.
 pub(crate) fn restrict_stdout() -> Result<(), CommandError> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);

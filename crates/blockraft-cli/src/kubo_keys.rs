@@ -37,7 +37,7 @@ pub(crate) struct KuboKeys {
 struct KeyDestination {
     set: KeySet,
     effect: RunMode,
-    /// Why this client can't store keys.
+    /// An error, with the reason, if this client can't store keys.
     permission: Result<(), &'static str>,
     /// The names of the keys that this run has stored, or would have, by IPNS name.
     added: BTreeMap<String, String>,
@@ -131,7 +131,7 @@ fn identity(config: PathBuf) -> Result<KuboKey, String> {
     KuboKey::new(private.ok_or_else(|| format!("Identity.PrivKey in {path} is not a key in base64"))?, config)
 }
 
-/// What became of a key, or why the key stays behind.
+/// The word for a key's outcome, or the reason why the key wasn't migrated.
 type KeyOutcome = Result<&'static str, String>;
 
 async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOutcome {
@@ -223,7 +223,7 @@ fn print(
     Ok(if error.is_some() { Exit::Failed } else { Exit::Done })
 }
 
-/// For a move without `--keys`.
+/// The message for a migration without `--keys`.
 pub(crate) const LEFT_BEHIND: &str =
     "IPNS keys and the peer id are migrated only with `blockraft import --keys REPOSITORY --peer-id MEMBER`";
 

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
-/// Writes lines in order. What the caller can't write without blocking goes to a thread that lives as long as the process.
+/// Writes lines in order. Bytes that the caller can't write without blocking are passed to a thread that lives as long
+/// as the process.
 pub(crate) struct LineQueue {
     state: Mutex<QueueState>,
     has_lines: Condvar,

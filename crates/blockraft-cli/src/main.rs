@@ -90,7 +90,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
         Command::Bench(_) => &[SIGHUP, SIGTERM],
         _ => &[SIGHUP, SIGINT, SIGTERM],
     })?;
-    // These report unknown variables with the node's settings.
+    // These commands report unknown environment variables together with the node's settings.
     if !matches!(cli.command, Command::Serve(_) | Command::Config(ConfigCommand::Show(_) | ConfigCommand::Check(_))) {
         unknown_variables().iter().for_each(|warning| output.warn(warning));
     }
@@ -163,7 +163,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
     ended
 }
 
-/// Lets the node's last tasks close their stores before the process ends, unless a disk hangs.
+/// Lets the node's last tasks close their stores before the process exits, unless a disk hangs.
 ///
 /// The stores close while the runtime is dropped. The drop happens in a thread of its own, which can be left behind.
 fn close_stores(runtime: Runtime) {
@@ -172,7 +172,7 @@ fn close_stores(runtime: Runtime) {
         runtime.shutdown_timeout(STORES_CLOSE_TIME_MAX);
         drop(closed);
     });
-    // Nothing is ever sent: the receiver returns when the thread drops the sender, or after the time limit.
+    // Nothing is ever sent: the receiver returns when the thread drops the sender, or after the timeout.
     let _closed_or_late = until_closed.recv_timeout(STORES_CLOSE_TIME_MAX);
 }
 
@@ -184,7 +184,7 @@ fn runtime(command: &Command) -> io::Result<Runtime> {
     builder.enable_all().build()
 }
 
-/// The time limit for closing a node's stores. Acknowledged writes don't depend on a clean close.
+/// The timeout for closing a node's stores. Acknowledged writes don't depend on a clean close.
 const STORES_CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

@@ -10,10 +10,10 @@ use clap_complete::Shell;
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
 
-/// Writes one man page per command to `man1`, and one file per shell to `completions`, in the new folder `dir`.
+/// Writes one man page per command to `man1`, and one file per shell to `completions`, in the new directory `dir`.
 ///
 /// # Errors
-/// The folder exists, or the file system failed.
+/// The directory exists, or the file system failed.
 pub(crate) fn write(command: &Command, dir: &Path) -> io::Result<()> {
     fs::create_dir(dir)?;
     let completions = dir.join("completions");

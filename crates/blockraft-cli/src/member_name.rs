@@ -16,7 +16,7 @@ pub(crate) enum IdOrName {
 }
 
 impl IdOrName {
-    /// The one member that is meant.
+    /// Resolves the id or name to exactly one member.
     pub(crate) fn among(&self, names: &MemberNames) -> Result<NodeId, CommandError> {
         let name = match self {
             Self::Id(node) => return Ok(*node),

@@ -1,4 +1,4 @@
-//! Takes blocks and pins over from Kubo and IPFS Cluster: `blockraft import --from`.
+//! Migrates blocks and pins from Kubo and IPFS Cluster: `blockraft import --from`.
 //!
 //! A migration processes 32 pins at a time, and keeps the pin list in a temporary file. In memory, it holds at most 96
 //! blocks, the links still to follow, the hashes of skipped blocks, and a hash and expiry per pin.
@@ -31,7 +31,7 @@ mod preview;
 mod rpc;
 mod sources;
 
-/// Takes over a pinset from several running Kubos, all pins of one, or the blocks of a repository on the disk.
+/// Migrates a pinset from several running Kubo nodes, all pins of one node, or the blocks of a repository on disk.
 pub(crate) async fn run(
     copier: &BlockCopier<'_>,
     sources: &[String],

@@ -1,4 +1,4 @@
-//! Explains a command that timed out with the cluster's health verdict.
+//! Uses the cluster's health verdict to explain why a command timed out.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 
-/// Passes on the end of a command. If the cluster accepts no writes, the last error says why, and what to do.
+/// Passes on the result of a command. If the cluster accepts no writes, the last error says why, and what to do.
 pub(crate) async fn explain(ended: Result<Exit, CommandError>, output: &Output) -> Result<Exit, CommandError> {
     let (exit, has_timed_out) = match &ended {
         Ok(exit) => (*exit, output.has_reported_timeout()),
@@ -43,7 +43,7 @@ fn explained(exit: Exit, failure: Option<CommandError>, verdict: &HealthVerdict)
     CommandError::new(exit, message).hint(hints.join(". "))
 }
 
-/// The list of members would blame those that are up, since they are the ones that waited.
+/// Omits the list of members, which would blame the members that are up, since they are the ones that timed out.
 fn without_members(failure: &CommandError) -> String {
     let Some(timeout) = &failure.timeout else { return failure.message.clone() };
     match failure.message.split_once(&timeout.to_string()) {

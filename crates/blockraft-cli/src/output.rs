@@ -87,7 +87,7 @@ impl Output {
         }
     }
 
-    /// Tells on standard error that a part of the input has no effect, also with `--json`.
+    /// Prints a warning to standard error, even with `--json`, for example that a part of the input has no effect.
     pub(crate) fn warn(&self, message: impl Display) {
         let _nobody_reads = writeln!(StandardStream::Stderr, "warning: {}", visible(message));
     }

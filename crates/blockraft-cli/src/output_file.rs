@@ -66,7 +66,7 @@ impl OutputStream {
     }
 }
 
-/// The meaning of `--force`.
+/// How existing files are treated with or without `--force`.
 pub(crate) const fn existing(force: bool) -> Existing {
     if force { Existing::Replaced } else { Existing::Kept }
 }

@@ -1,7 +1,7 @@
-//! Reports the first panic of any thread or task, so that the process can end.
+//! Reports the first panic of any thread or task, so that the process can exit.
 //!
-//! A panic is a bug of the program. The panicked thread or task is gone, while other threads may wait for its answer. A
-//! node that kept running would look alive and do no work, so the first panic ends the process.
+//! A panic is a bug in the program. The panicked thread or task is gone, while other threads may be waiting for its
+//! response. A node that kept running would look alive but do no work, so the first panic terminates the process.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::Write;

@@ -45,18 +45,18 @@ impl TransferProgress {
         self.bar.inc(bytes);
     }
 
-    /// Shows `bytes` in all.
+    /// Sets the bar's position to `bytes`.
     pub(crate) fn reach(&self, bytes: u64) {
         self.bar.set_position(bytes);
     }
 
-    /// Shows `bytes` of a total that wasn't known at first.
+    /// Sets the bar's position to `bytes`, and its length to a `total` that wasn't known at first.
     pub(crate) fn reach_of(&self, bytes: u64, total: u64) {
         self.bar.set_length(total);
         self.reach(bytes);
     }
 
-    /// Shows the blocks and the bytes of `done` in all.
+    /// Shows the total blocks and bytes in `done`.
     pub(crate) fn show(&self, done: blockraft_files::WriteProgress) {
         if !self.bar.is_hidden() {
             self.bar.set_message(format!("{} blocks, ", done.blocks));

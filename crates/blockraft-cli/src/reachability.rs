@@ -1,6 +1,6 @@
 //! Stops a series of requests once no member can be reached.
 //!
-//! Each further request would only run into its time limit.
+//! Each further request would only time out.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 

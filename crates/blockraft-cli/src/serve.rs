@@ -1,4 +1,4 @@
-//! Runs a node until a signal, a failure or the node's removal ends it.
+//! Runs a node until a signal, a failure or the node's removal stops it.
 
 use core::convert::Infallible;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use tracing::{info, warn};
 /// The options of `serve`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServeOptions {
-    /// The node's data directory, or the folder that was formed around the data directory of a lone node.
+    /// The node's data directory, or the parent directory that was created when a single node was bootstrapped.
     pub data_dir: PathBuf,
     /// What to do without a data directory.
     pub missing: WhenMissing,
@@ -36,8 +36,8 @@ pub struct ServeOptions {
 pub enum WhenMissing {
     /// Refuse to start: a member that lost its directory must not come back under its old id.
     Refuse,
-    /// Form a cluster of one node. Only for a user who named no directory or asked for a new node: a lone node has no
-    /// votes that other members rely on.
+    /// Bootstrap a single-node cluster. Only for a user who named no directory or asked for a new node: a single node
+    /// has no votes that other members rely on.
     InitSingleNode,
 }
 
@@ -50,7 +50,7 @@ pub struct StartedNode {
     pub node: NodeId,
     /// The listen address, with the actual port if port 0 was requested.
     pub address: SocketAddr,
-    /// The folder for clients, if one is beside the data directory.
+    /// The client credentials directory, if there is one next to the data directory.
     pub client_dir: Option<PathBuf>,
 }
 
@@ -83,8 +83,8 @@ impl ServeOptions {
 
 /// Runs a node until SIGINT or SIGTERM, and calls `ready` once the node listens.
 ///
-/// After the first signal, the node finishes its running requests and transfers leadership. A second one ends the node
-/// at once. A signal before the node listens ends the process with exit code 0.
+/// After the first signal, the node finishes its running requests and transfers leadership. A second one stops the node
+/// immediately. If a signal arrives before the node listens, the process exits with code 0.
 ///
 /// # Errors
 ///
@@ -135,10 +135,10 @@ fn told_to_end() -> Result<(Signal, Signal), anyhow::Error> {
     Ok((interrupt, signal(SignalKind::terminate()).context("listening for SIGTERM")?))
 }
 
-/// Ends the process at a signal while the stores are opened, until the returned sender is dropped.
+/// Exits on a signal while the stores are being opened, until the returned sender is dropped.
 ///
-/// Opening may take long, or hang in a disk, and the node has promised nothing yet. A separate thread watches for
-/// signals, because opening blocks the node's runtime.
+/// Opening may take long, or hang on a faulty disk, and the node has acknowledged nothing yet. A separate thread
+/// watches for signals, because opening blocks the node's runtime.
 fn end_while_opening(before_exit: fn()) -> Result<oneshot::Sender<Infallible>, anyhow::Error> {
     let runtime = Builder::new_current_thread().enable_io().build().context("listening for signals")?;
     let (mut interrupt, mut terminate) = {
@@ -171,16 +171,15 @@ pub fn is_irrecoverable(error: &anyhow::Error) -> bool {
     ErrorKind::of(error) == Some(ErrorKind::LogDamaged)
 }
 
-/// Whether a node couldn't start because the named path is no data directory.
+/// Whether a node couldn't start because the named path isn't a data directory.
 #[must_use]
 pub fn is_missing(error: &anyhow::Error) -> bool {
     ErrorKind::of(error) == Some(ErrorKind::Missing)
 }
 
-/// Whether a node ended or didn't start because its data directory was rolled back.
+/// Whether a node stopped or didn't start because its data directory was rolled back.
 ///
-/// The directory was restored from a copy, or the disk lost synced data. Only a new node can take the place of the old
-/// one.
+/// The directory was restored from a copy, or the disk lost synced data. Only a new node can replace the old one.
 #[must_use]
 pub fn is_rolled_back(error: &anyhow::Error) -> bool {
     ErrorKind::of(error) == Some(ErrorKind::RolledBack)

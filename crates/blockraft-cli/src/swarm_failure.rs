@@ -1,4 +1,4 @@
-//! Failures of commands about the IPFS network, and what to do about members that weren't reached.
+//! Errors of commands about the IPFS network, and what to do about members that weren't reached.
 
 use blockraft_client::types::GiveUpReason;
 use blockraft_client::{DagError, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
@@ -6,7 +6,7 @@ use blockraft_input::escape::escaped;
 
 use crate::exit::{CommandError, Exit, causes, of_dag};
 
-/// A failed request that ends the command.
+/// The fatal command error for a failed swarm request.
 pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
     let hint = match error {
         SwarmError::NoKey { .. } => Some(

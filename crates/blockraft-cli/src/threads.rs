@@ -30,8 +30,8 @@ impl ThreadCount {
     pub(crate) fn builder(self) -> Builder {
         match self {
             Self::Auto if thread::available_parallelism().map_or(1, NonZero::get) > 2 => Builder::new_multi_thread(),
-            // Catalog, log and stores have separate threads. So two cores leave no room for a second worker, and waking
-            // a worker for each datagram costs more than the worker contributes.
+            // The catalog, the log and the stores have their own threads. So with two cores, none is free for a second
+            // worker, and waking a worker for each datagram costs more than the worker contributes.
             Self::Auto | Self::One => Builder::new_current_thread(),
             Self::Workers(workers) => {
                 let mut builder = Builder::new_multi_thread();

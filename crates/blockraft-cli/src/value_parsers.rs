@@ -19,7 +19,7 @@ pub(crate) fn path() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(rules::path)
 }
 
-/// A folder as in [`path`], or a prefix in a bucket.
+/// A directory as in [`path`], or a prefix in a bucket.
 pub(crate) fn target(text: &str) -> Result<Target, String> {
     let line = text.trim_end_matches(['\r', '\n']);
     let cleaned = if line.is_empty() { PathBuf::new() } else { rules::path(line)? };
@@ -41,7 +41,8 @@ pub(crate) fn word<T: FromStr>(text: &str) -> Result<T, T::Err> {
     name(&text.to_ascii_lowercase())
 }
 
-/// Checks the name under which a pin or reference is to be stored. Cleaning the name could replace another one.
+/// Checks the name under which a pin or reference is to be stored. The name isn't trimmed instead, because it could
+/// then match another name, and replace that entry.
 pub(crate) fn check_label(text: &str) -> Result<(), &'static str> {
     if value::clean(text) == text { Ok(()) } else { Err("remove the spaces, quotes or line ends around the name") }
 }

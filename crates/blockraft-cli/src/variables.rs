@@ -13,7 +13,7 @@ use clap::{Arg, Command, Error};
 /// Applies the rules for variables to the options of all commands.
 ///
 /// An empty variable counts as unset, as unit and compose files expect. An empty BLOCKRAFT_DATA is refused instead,
-/// because `serve` without a data directory would form a cluster.
+/// because `serve` without a data directory would bootstrap a cluster.
 pub(crate) fn with_rules(command: Command) -> Command {
     let command = command.mut_args(|mut argument| {
         let Some(name) = argument.get_env() else { return argument };
@@ -28,7 +28,7 @@ pub(crate) fn with_rules(command: Command) -> Command {
     command.mut_subcommands(with_rules)
 }
 
-/// The parser for an option with a variable that is no path.
+/// The parser for an option with a variable whose value isn't a path.
 pub(crate) fn text<T: Clone + Send + Sync + 'static>(parse: fn(&str) -> Result<T, String>) -> ValueParser {
     ValueParser::new(RedactingParser(move |typed: &OsStr| parse(value::clean(typed.to_str().ok_or("expected UTF-8")?))))
 }

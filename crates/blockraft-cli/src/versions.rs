@@ -12,7 +12,8 @@ use clap::builder::RangedI64ValueParser;
 use crate::output::Output;
 use crate::removals::{covering, is_same_root};
 
-/// A plain pin, or the pin that the move makes a version. That one expires if the move never comes.
+/// A plain pin, or the pin that becomes a version when the reference is moved. The latter expires if the reference is
+/// never moved.
 #[derive(Debug, Default)]
 pub(crate) struct StagingPin {
     version: Option<String>,
@@ -55,7 +56,8 @@ impl StagingPin {
     }
 }
 
-/// Names a reference that keeps a block. The last advised command never unpins a newer version than those with the block.
+/// Tells the user which reference keeps a block pinned. The last suggested command never unpins a version newer than
+/// those that contain the block.
 pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output) {
     let Some(pins) = covering(client, cid).await else { return };
     let Some(name) = pins.iter().find_map(|pin| pin.name.strip_prefix(VERSION_PINS)) else { return };
@@ -85,7 +87,7 @@ pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output
     )));
 }
 
-/// Parses a number of versions, from `least` on.
+/// Parses a number of versions that is at least `least`.
 pub(crate) fn number(least: i64) -> RangedI64ValueParser<u8> {
     RangedI64ValueParser::new().range(least..=i64::from(VERSIONS_MAX))
 }

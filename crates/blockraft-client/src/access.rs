@@ -8,7 +8,8 @@ use blockraft_protocol::client::{self, Consistency};
 use crate::client::Client;
 use crate::put::OnUnknownOutcome;
 
-/// A client with a consistency for reads. A [`Client`] alone reads with [`Consistency::Confirmed`].
+/// A client together with the consistency level for its reads. A [`Client`] alone reads with
+/// [`Consistency::Confirmed`].
 ///
 /// The sources of errors are [`PutError`](crate::PutError), [`GetError`](crate::GetError) and
 /// [`StatError`](crate::StatError).
@@ -16,7 +17,7 @@ use crate::put::OnUnknownOutcome;
 pub struct ClientAccess {
     /// The client.
     pub client: Client,
-    /// How sure the absence of a block has to be.
+    /// The read consistency, which decides how certain it must be that a block is absent.
     pub consistency: Consistency,
 }
 

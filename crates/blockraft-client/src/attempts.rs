@@ -30,12 +30,12 @@ pub(crate) struct RetryState {
 }
 
 impl RetryState {
-    /// For an operation with a time limit.
+    /// Creates the state for an operation that may take `time_max`.
     pub(crate) fn new(time_max: Duration) -> Self {
         Self::until(Instant::now() + time_max)
     }
 
-    /// For an operation with a deadline.
+    /// Creates the state for an operation that must finish by `deadline`.
     pub(crate) fn until(deadline: Instant) -> Self {
         Self {
             begun: Instant::now(),
@@ -49,14 +49,15 @@ impl RetryState {
         }
     }
 
-    /// When the operation ends.
+    /// The current deadline of the operation.
     pub(crate) const fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// Until when an attempt that was sent waits for its answer.
+    /// The deadline for the response to an attempt that has been sent.
     ///
-    /// Nodes that lack room answer slowly, and an attempt that is cut off would turn a refusal into an unknown outcome.
+    /// Nodes that are short of space respond slowly, and cutting the attempt off would turn a refusal into an unknown
+    /// outcome.
     pub(crate) fn response_deadline(&self) -> Instant {
         if self.failures.values().any(MemberFailureKind::may_lack_space) {
             self.deadline + LAST_RESPONSE_TIMEOUT
@@ -65,7 +66,7 @@ impl RetryState {
         }
     }
 
-    /// Lets the operation go on until `until`, but at most `delay_max` beyond its first deadline.
+    /// Extends the deadline to `until`, but at most `delay_max` beyond the first deadline.
     pub(crate) fn extend(&mut self, until: Instant, delay_max: Duration) {
         self.deadline = self.deadline.max(until.min(self.first_deadline + delay_max));
     }
@@ -111,7 +112,7 @@ impl RetryState {
         self.unknown
     }
 
-    /// Whether a member has answered that the outcome is unknown, as for a batch of which only a part was carried out.
+    /// Whether a member has responded that the outcome is unknown, as it does for a partly applied batch.
     pub(crate) const fn was_told_unknown(&self) -> bool {
         self.was_told_unknown
     }
@@ -125,18 +126,18 @@ impl RetryState {
         self.pause = (self.pause * 2).min(PAUSE_MAX);
     }
 
-    /// Waits a little, and lets every member be asked again.
+    /// Pauses, and starts a new round in which every member may be tried again.
     pub(crate) async fn begin_anew(&mut self) {
         self.pause().await;
         self.failed.clear();
     }
 
-    /// Whether the time is over.
+    /// Whether the deadline has passed.
     pub(crate) fn is_over(&self) -> bool {
         Instant::now() >= self.deadline
     }
 
-    /// The error for a caller at the deadline.
+    /// The error to return when the deadline has passed.
     pub(crate) fn unavailable(&self, slots: &[Arc<MemberHandle>]) -> Unavailable {
         let members = slots.iter().filter_map(|slot| {
             let failure = match self.failures.get(&slot.member.node)? {
@@ -151,10 +152,10 @@ impl RetryState {
     }
 }
 
-/// Longer than a node slows a put down and waits for full peers.
+/// Longer than the time for which a node throttles a put and waits for peers whose disks are full.
 pub(crate) const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The first pause, long enough for a leader to be found in the second or third.
+/// The first pause. It is long enough that a leader can be found during the second or third pause.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// The longest pause.

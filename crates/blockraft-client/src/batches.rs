@@ -7,9 +7,9 @@ use blockraft_protocol::client::BLOCKS_MAX;
 /// How much a block adds to a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestWeight {
-    /// Bytes of the block's name.
+    /// The bytes that the block's multihash adds to the header.
     pub(crate) header_bytes: usize,
-    /// Bytes of the block.
+    /// The bytes that the block's data adds to the body.
     pub(crate) body_bytes: usize,
 }
 
@@ -38,10 +38,10 @@ pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range
     batches
 }
 
-/// The most bytes for the lengths of a name and of a block in a header.
+/// The maximum size of the two length fields in a header: one for the multihash, and one for the block.
 const LENGTH_BYTES: usize = 12;
 
-/// The lane takes 64 KiB, of which the fields around the names need a share.
+/// The lane accepts headers of 64 KiB, and some of that is needed for fields other than the multihashes.
 const HEADER_BYTES_MAX: usize = 60 << 10;
 
 #[cfg(test)]

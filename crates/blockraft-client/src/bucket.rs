@@ -20,35 +20,35 @@ use crate::unavailable::{MemberFailureKind, Unavailable};
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum BucketError {
-    /// No member took the request.
+    /// No member accepted the request.
     #[error(transparent)]
     Unavailable(Unavailable),
     /// The request may have taken effect.
     #[error("the outcome is unknown: node {node} took the request, but {cause}")]
     Unknown {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
-        /// Why the member told no outcome.
+        /// Why the member reported no outcome.
         cause: String,
     },
     /// The node's release doesn't know the request.
     #[error("node {node} {UPGRADE_NODE}")]
     OldRelease {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
-    /// The cluster refuses the request for good.
+    /// The cluster permanently refuses the request.
     #[error("node {node} refuses the request: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
     },
-    /// The request can't be carried out as things are.
+    /// The request can't be carried out in the current state.
     #[error("{cause}")]
     Failed {
-        /// The reason, in the node's words.
+        /// The reason, as the node reports it.
         cause: String,
     },
 }
@@ -56,7 +56,7 @@ pub enum BucketError {
 impl Client {
     /// Carries out a request about the bucket. Only the client `admin` may ask for more than the status.
     ///
-    /// Returns the node that answered, and the status after the request. An attachment may take three times
+    /// Returns the node that responded, and the status after the request. An attachment may take three times
     /// [`request_time_max`](crate::ClientOptions::request_time_max), and an adoption a minute more than other requests.
     ///
     /// Cancellation: the outcome is unknown; ask again.
@@ -126,11 +126,11 @@ impl TypedRequest for BucketOperation {
         Some(DecodedResponse::Refused(refusal))
     }
 
-    /// The answer has no position.
+    /// The response has no position.
     fn is_status(&self) -> bool {
         true
     }
 }
 
-/// The node listens for members of the old cluster for 45 seconds.
+/// The extra time for an adoption, during which the node listens for members of the old cluster for 45 seconds.
 const ADOPTION_TIME: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Whether stopping a member makes anything worse.
+//! Checks whether a member can be stopped without making the cluster's health worse.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::client::Client;
 use crate::reports::reports;
 
-/// The answer of [`Client::can_stop`].
+/// The result of [`Client::can_stop`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CanStop {
@@ -22,12 +22,12 @@ pub struct CanStop {
 }
 
 impl Client {
-    /// Whether the other voters that answer, reach each other, have caught up, have a working disk and lack no copies are
-    /// a majority. Waits up to `timeout` for a yes.
+    /// Checks whether a majority remains without `node`. A voter counts if it responds, reaches the other voters, has
+    /// caught up, has a working disk and lacks no copies. Waits up to `timeout` for a positive verdict.
     ///
     /// Problems that the stop can't make worse don't count, such as a block that all voters lack.
     ///
-    /// The answer reserves nothing: stop one node at a time.
+    /// The verdict reserves nothing: stop one node at a time.
     pub async fn can_stop(&self, node: NodeId, timeout: Duration) -> CanStop {
         self.can_stop_named(node, timeout, &NodeNames::default()).await
     }
@@ -38,7 +38,8 @@ impl Client {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
-            // Under writes, no follower has the leader's commit index of the same moment.
+            // While writes arrive, followers always lag behind the leader's current commit index, so compare with an
+            // earlier one.
             commits.retain(|(seen, _)| seen.elapsed() < LAG_MAX);
             let is_last = began.elapsed() >= timeout;
             let seen = reports(self, &self.status_all().await).await;
@@ -53,7 +54,8 @@ impl Client {
     }
 }
 
-/// A member has caught up if it has applied what was committed this long ago, and all from before the command.
+/// A member has caught up if it has applied everything that was committed this long ago, and everything that was
+/// committed before the check began.
 const LAG_MAX: Duration = Duration::from_secs(5);
 
 const PAUSE: Duration = Duration::from_millis(200);

@@ -53,7 +53,7 @@ pub enum ConnectError {
         /// The subject of the certificate.
         found: Box<Subject>,
     },
-    /// No member answered in time.
+    /// No member responded in time.
     #[error("cluster {cluster}")]
     Unreachable {
         /// The cluster.
@@ -64,12 +64,12 @@ pub enum ConnectError {
 }
 
 impl Client {
-    /// Connects to the preferred member, or to the first other member that answers.
+    /// Connects to the preferred member, or to the first other member that responds.
     ///
     /// # Errors
     ///
-    /// [`ConnectError`]; [`Unreachable`](ConnectError::Unreachable) may pass later. The error comes at once if a second
-    /// dial would fail at every member, otherwise after [`connect_time_max`](ClientOptions::connect_time_max).
+    /// [`ConnectError`]; [`Unreachable`](ConnectError::Unreachable) may be temporary. The error comes at once if a
+    /// second dial would fail at every member, otherwise after [`connect_time_max`](ClientOptions::connect_time_max).
     pub async fn connect(config: ClientConfig) -> Result<Self, ConnectError> {
         let time_max = config.options.connect_time_max;
         Self::connect_within(config, time_max).await
@@ -98,28 +98,28 @@ impl Client {
         }
     }
 
-    /// The highest position of all answers so far; later reads are at least as new.
+    /// The highest position of all responses so far; later reads are at least as new.
     #[must_use]
     pub fn position(&self) -> Position {
         self.pool.position()
     }
 
-    /// The member that answered last, and the position of its answer; `None` before the first answer.
+    /// The member that responded last, and the position of its response; `None` before the first response.
     ///
-    /// The method is for recording the answers of a cluster. It doesn't tell which of several concurrent calls was
-    /// answered, so a recorder makes one call at a time.
+    /// This method is meant for recording a history of the cluster's responses. It doesn't say which of several
+    /// concurrent calls got the response, so a recorder must make one call at a time.
     #[must_use]
     pub fn last_response(&self) -> Option<(NodeId, Position)> {
         self.pool.last_response()
     }
 
-    /// Takes over a position from elsewhere, such as another client; later reads are at least as new.
+    /// Records a position from elsewhere, such as another client; later reads are at least as new.
     pub fn observe(&self, position: Position) {
         self.pool.observe(position);
     }
 
-    /// Sets whether deletes and small puts may go straight to the leader, which saves a round trip. Small are blocks of
-    /// up to 4 KiB, and of up to 16 KiB while the client has fewer than eight other requests under way.
+    /// Sets whether deletes and small puts may go straight to the leader, which saves a round trip. A block is small if
+    /// it has up to 4 KiB, or up to 16 KiB while the client has fewer than eight other requests in flight.
     ///
     /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
     /// route while nearly all its requests are such writes, with at most 64 KiB of blocks each. The connection to the
@@ -136,15 +136,16 @@ impl Client {
 
     /// Closes all connections, in a bounded time.
     ///
-    /// Calls under way fail or dial again: close a client when no call is left. First waits up to five seconds until all
-    /// [scoped imports](crate::ScopedImport) have ended.
+    /// Calls in progress fail or reconnect, so close a client only after all calls have returned. First waits up to
+    /// five seconds until all [scoped imports](crate::ScopedImport) have ended.
     pub async fn close(&self) {
         let _expire = tokio::time::timeout(END_TIMEOUT, self.pool.scoped_imports.closed()).await;
         let slots = self.pool.known_members.slots();
         join_all(slots.iter().map(|slot| slot.close())).await;
     }
 
-    /// Waits for abandoned writes of the same blocks in shared requests, and returns the deadline of the new write.
+    /// Waits until no batched request contains an abandoned write of the same blocks, and returns the deadline of the
+    /// new write.
     pub(crate) async fn begin_write(&self, names: &[Multihash]) -> Result<Instant, Unavailable> {
         let MemberPool { options, small_puts, deletes, .. } = &*self.pool;
         let deadline = Instant::now() + options.request_time_max;

@@ -13,7 +13,8 @@ pub struct ClientConfig {
     pub cluster: ClusterId,
     /// The members to begin with; [`ClientOptions::others`] decides whether the client learns of others.
     pub members: Vec<MemberAddress>,
-    /// The client's certificate and key, and the authority that signs the certificates of the cluster's nodes.
+    /// The client's certificate and key, and the certificate authority that signs the certificates of the cluster's
+    /// nodes.
     pub credentials: Credentials,
     /// The member to begin with; `None` draws a random member, so that many clients spread over the cluster.
     ///
@@ -35,8 +36,8 @@ pub struct MemberAddress {
 /// Limits and timeouts; [`ClientOptions::default`] is right for a cluster in one data centre.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientOptions {
-    /// How long [`Client::connect`](crate::Client::connect) looks for a member that answers, and how long a
-    /// request for one member's status may take. Default: 5 s.
+    /// How long [`Client::connect`](crate::Client::connect) looks for a member that responds, and how long a request
+    /// for one member's status may take. Default: 5 s.
     ///
     /// The time includes name lookups: see [`Client::connect_within`](crate::Client::connect_within) if those are slow.
     pub connect_time_max: Duration,
@@ -44,33 +45,34 @@ pub struct ClientOptions {
     ///
     /// A small write that shares a request with others may take 100 ms longer.
     ///
-    /// An attempt with blocks on a narrow line goes on beyond the limit while 4 KiB a second move, for as long as its
-    /// blocks need at that pace.
+    /// An attempt that transfers blocks over a slow link continues beyond the limit while it moves 4 KiB per second,
+    /// for as long as its blocks need at that rate.
     ///
-    /// A put of at least 64 KiB also goes on while its node reports that the blocks are moving to other members: at
-    /// most a second longer for every 4 KiB, and at most ten minutes. A node reports this from 10 s after their arrival.
-    /// After a refusal for lack of room or of copies, the last attempt gets up to 10 s more for its answer.
-    /// A batch that was put in part, or had no answer while disks were full, then gets up to 30 s to tell the outcome of
-    /// each block.
+    /// A put of at least 64 KiB also continues while its node reports that the blocks are moving to other members: at
+    /// most a second longer for every 4 KiB, and at most ten minutes. A node reports this from 10 s after the blocks
+    /// arrived. After a refusal for lack of space or of copies, the last attempt gets up to 10 s more for its response.
+    /// A batch that was put in part, or had no response while disks were full, then gets up to 30 s to determine the
+    /// outcome of each block.
     ///
-    /// A get or a pin goes on while its node receives bytes from a bucket, and a put while its node waits for uploads,
-    /// for at most an hour per request.
+    /// A get or a pin continues while its node receives bytes from a bucket, and a put while its node waits for
+    /// uploads, for at most an hour per request.
     pub request_time_max: Duration,
     /// How long a node may be silent, during a request or before a write, until the client checks whether the node is
     /// alive. Default: 100 ms.
     pub silence_min: Duration,
-    /// How long a silent node is waited for before a put without a session ends as unknown. Default: 2 s.
+    /// How long the client waits for a silent node before a put without a session returns an unknown outcome. Default:
+    /// 2 s.
     ///
     /// A closed port is noticed at once. All other requests go to another member after 150 ms, or after two round trips
-    /// if the node is distant. A long transfer outlasts a silence of half its duration so far, up to 8 s.
+    /// if the node is distant. A long transfer tolerates a silence of half its duration so far, up to 8 s.
     pub silence_max: Duration,
-    /// The most bytes of blocks in a batch, unless the batch is a single block. Default: 4 MiB.
+    /// The maximum number of bytes of blocks in a batch, unless the batch is a single block. Default: 4 MiB.
     pub batch_bytes_max: u32,
-    /// How many batches of one call are under way at once. Default: 4.
+    /// How many batches of one call are in flight at once. Default: 4.
     pub batches_max: usize,
-    /// How many requests are under way at once; further requests wait. Default: 48, since a connection carries 64.
+    /// How many requests are in flight at once; further requests wait. Default: 48, since a connection carries 64.
     ///
-    /// The client's own questions for the members and the leader don't count.
+    /// The client's own queries for the member list and the leader don't count.
     pub requests_max: usize,
     /// Whether the client uses members outside of its configuration. Default: [`UnlistedMembers::Learn`].
     pub others: UnlistedMembers,

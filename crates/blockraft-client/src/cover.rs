@@ -17,8 +17,8 @@ use crate::pool::MemberResponse;
 pub struct CoverPage {
     /// The pins of the block itself, and of roots above the block.
     pub pins: Vec<CoveringPin>,
-    /// The number of further pins that were set at once, and whose roots only a walk can name. Counted only if one page
-    /// has all pins.
+    /// The number of further pins that were set in a single step, and whose roots can only be found by walking the DAG.
+    /// Counted only if all pins fit on one page.
     pub untraced: u64,
     /// The `after` for the next page; `None` at the end.
     pub next: Option<PinId>,
@@ -31,12 +31,12 @@ pub struct CoveringPin {
     pub pin: NamedPin,
     /// The metadata.
     pub meta: BTreeMap<String, String>,
-    /// How far the pin has come; `None` for a pin that was set at once.
+    /// The pin's progress; `None` for a pin that was set in a single step.
     pub progress: Option<PinProgress>,
 }
 
 impl PinSet {
-    /// A page of the pins that cover a block, without a walk through any graph. An identity CID has only its own pins.
+    /// A page of the pins that cover a block, found without walking any DAG. An identity CID has only its own pins.
     ///
     /// # Errors
     ///
@@ -47,7 +47,7 @@ impl PinSet {
         let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
         let own = stand_in.map(|stand_in| dag::DagNodeId { multihash, codec: stand_in.codec });
         match self.client.ask_dag(DagOperation::Cover { multihash, after }).await? {
-            // A listing that doesn't advance would never end.
+            // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Cover { pins, untraced, next }, .. }
                 if next.is_none() || after < next =>
             {

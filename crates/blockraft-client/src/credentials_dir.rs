@@ -1,4 +1,5 @@
-//! A client's folder: `client.toml` with the cluster and its members, `ca.pem`, `client.pem` and `client.key`.
+//! A client's credentials directory: `client.toml` with the cluster and its members, `ca.pem`, `client.pem` and
+//! `client.key`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,14 +17,14 @@ use thiserror::Error;
 
 use crate::config::{ClientConfig, MemberAddress};
 
-/// Why a client's folder can't be used.
+/// Why a credentials directory can't be used.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum LoadError {
-    /// The folder has no `client.toml`, so it is no client's folder.
+    /// The directory has no `client.toml`, so it isn't a credentials directory.
     #[error("{} is not a client credentials directory: it has no {FILE}", dir.display())]
     NotACredentialsDirectory {
-        /// The folder.
+        /// The directory.
         dir: PathBuf,
     },
     /// A file can't be read.
@@ -31,10 +32,10 @@ pub enum LoadError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The private key can't be read, or isn't private.
+    /// The private key can't be read, or other users have access to its file.
     #[error("can't load the client key")]
     Key(#[from] ReadSecretError),
     /// The file isn't TOML of the expected form.
@@ -45,7 +46,7 @@ pub enum LoadError {
         /// The parse error.
         source: Box<toml::de::Error>,
     },
-    /// The file is of another format.
+    /// The file has an unsupported format version.
     #[error("{} has format {found}, this release reads format {FORMAT}", path.display())]
     Format {
         /// The file.
@@ -79,7 +80,7 @@ pub enum LoadError {
     },
 }
 
-/// Why a client's folder couldn't be written.
+/// Why a credentials directory couldn't be written.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SaveError {
@@ -88,7 +89,7 @@ pub enum SaveError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The I/O error.
         source: io::Error,
     },
     /// The configuration can't be written as TOML.
@@ -97,7 +98,7 @@ pub enum SaveError {
 }
 
 impl ClientConfig {
-    /// Reads a client's folder.
+    /// Reads a credentials directory.
     ///
     /// # Errors
     ///
@@ -121,7 +122,7 @@ impl ClientConfig {
         Ok(Self::new(cluster, members, credentials))
     }
 
-    /// Replaces the members in the `client.toml` of an existing folder, completely or not at all.
+    /// Replaces the members in the `client.toml` of an existing directory, atomically.
     ///
     /// # Errors
     ///
@@ -129,15 +130,16 @@ impl ClientConfig {
     pub fn save_members(&self, dir: &Path, members: &[MemberAddress]) -> Result<(), SaveError> {
         let text = client_toml(self.cluster, members)?;
         let path = dir.join(FILE);
-        // A member and a command may update one folder at the same time. Some network file systems can't lock folders.
+        // A member and a command may update one directory at the same time. Some network file systems can't lock
+        // directories.
         let _lock = fs::File::open(dir).and_then(|dir_handle| dir_handle.lock().map(|()| dir_handle));
         durable_file::replace_with(&path, text.as_bytes(), &dir.join(FILE_BESIDE), fs::File::create)
             .map_err(|source| SaveError::Io { path, source })
     }
 
-    /// Writes a client's folder.
+    /// Writes a credentials directory.
     ///
-    /// The folder may exist, but must not contain any of the files yet. Only the owner can read the key. Options and
+    /// The directory may exist, but must not contain any of the files yet. Only the owner can read the key. Options and
     /// the preferred member are not saved.
     ///
     /// # Errors

@@ -22,7 +22,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`DeleteError`]. After a lost answer the client repeats the delete in its session, and the cluster carries it
+    /// [`DeleteError`]. After a lost response the client repeats the delete in its session, and the cluster carries it
     /// out once.
     pub async fn delete(&self, target: impl Into<BlockKey>) -> Result<DeleteOutcome, DeleteError> {
         match target.into().0 {
@@ -63,7 +63,7 @@ impl Client {
     }
 }
 
-/// Deletes share requests when many are asked for at once.
+/// Batches concurrent deletes into shared requests.
 static DELETES: BatchedWriteKind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = BatchedWriteKind {
     write_batcher: |client| &client.pool.deletes,
     name: |multihash| *multihash,

@@ -17,13 +17,13 @@ use tokio::time::timeout;
 use crate::config::MemberAddress;
 use crate::unavailable::MemberFailureKind;
 
-/// Reaches members.
+/// Connects to members.
 #[async_trait]
 pub(crate) trait Dialer: Debug + Send + Sync + 'static {
-    /// Connects.
+    /// Connects to `member`.
     async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind>;
 
-    /// Finds out whether a member lives, waiting no longer than `time_limit`.
+    /// Checks whether a member is alive, waiting no longer than `time_limit`.
     async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> Liveness;
 
     /// Resolves when the port is closed at every address of the member.
@@ -33,7 +33,7 @@ pub(crate) trait Dialer: Debug + Send + Sync + 'static {
 /// A connection to a member.
 #[async_trait]
 pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
-    /// Sends a request and waits for the answer. After cancellation, the outcome is unknown.
+    /// Sends a request and waits for the response. After cancellation, the outcome is unknown.
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError>;
 
     /// Waits for a sign of life, without any other effect.
@@ -47,7 +47,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
         None
     }
 
-    /// How many bytes came from the member so far, answers or not.
+    /// The bytes received from the member so far, including those that aren't part of a response.
     fn bytes_received(&self) -> u64 {
         0
     }
@@ -73,7 +73,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
         None
     }
 
-    /// Why a request got no answer.
+    /// Why a request got no response.
     fn silence(&self) -> MemberFailureKind {
         if self.refusal() == Some(Refusal::LostKey) {
             MemberFailureKind::LostKey
@@ -86,14 +86,14 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
     async fn close(&self);
 }
 
-/// Whether a member lives.
+/// Whether a member is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Liveness {
-    /// The member answers.
+    /// The member responds.
     Alive,
     /// The port is closed: the process is gone.
     Gone,
-    /// No answer: the member is stopped, unreachable, or too slow.
+    /// No response: the member is stopped, unreachable, or too slow.
     Silent,
 }
 
@@ -111,7 +111,7 @@ impl Dialer for QuicDialer {
         // QUIC dials a closed port until the handshake times out; the kernel reports the closed port at once.
         let connection = tokio::select! {
             connected = connecting => connected.map_err(|error| match error {
-                // The member is alive and may have room a moment later.
+                // The member is alive and may have capacity a moment later.
                 busy if busy.is_busy() => MemberFailureKind::Busy,
                 error => MemberFailureKind::Connect(Arc::new(error)),
             })?,
@@ -128,11 +128,11 @@ impl Dialer for QuicDialer {
         tokio::select! {
             connected = timeout(time_limit, connecting) => match connected {
                 Ok(Ok(connection)) => {
-                    // Closing waits until the farewell is sent, and no caller needs to wait for that.
+                    // Closing waits until the close frame is sent, and no caller needs to wait for that.
                     tokio::spawn(async move { connection.close().await });
                     Liveness::Alive
                 }
-                // A refusal is a sign of life: the node may have all its connections taken.
+                // A refusal shows that the node is alive: it may have reached its connection limit.
                 Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => Liveness::Alive,
                 Ok(Err(_)) | Err(_) => Liveness::Silent,
             },
@@ -190,8 +190,8 @@ impl MemberConnection for ClientConnection {
 
 /// Resolves when the kernel reports a closed port at every address of the member; otherwise never.
 ///
-/// A node ignores an empty datagram, since it is no QUIC packet. A closed port answers with "port unreachable", and the
-/// kernel passes the error on to a connected socket.
+/// A node ignores an empty datagram, since it is no QUIC packet. A closed port responds with "port unreachable", and
+/// the kernel passes the error on to a connected socket.
 async fn until_refused(member: &MemberAddress) {
     if refused(member).await.is_none() {
         std::future::pending::<()>().await;

@@ -12,9 +12,10 @@ use crate::pool::{AskError, RequestKind};
 use crate::typed_request::{DecodedResponse, TypedRequest};
 
 impl Client {
-    /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may.
+    /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may
+    /// call this.
     ///
-    /// Returns the node that answered. The client may change to another node at any time, and only pages of one node
+    /// Returns the node that responded. The client may change to another node at any time, and only pages of one node
     /// belong together.
     ///
     /// # Errors
@@ -28,7 +29,7 @@ impl Client {
         }
     }
 
-    /// As [`dump`](Self::dump), with a single attempt at one node. `None` if the node refuses or doesn't answer.
+    /// As [`dump`](Self::dump), with a single attempt at one node. `None` if the node refuses or doesn't respond.
     pub async fn dump_at(&self, node: NodeId, operation: &DumpOperation) -> Option<DumpResult> {
         let slot = self.pool.known_members.slot(node)?;
         slot.link(self.pool.options.connect_time_max).await.ok()?;

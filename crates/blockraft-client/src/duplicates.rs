@@ -1,8 +1,9 @@
-//! Predicts whether the next blocks to put are present already.
+//! Predicts whether the next blocks to put are already present.
 //!
-//! Most blocks are present when a user uploads slightly changed data again. Then asking for the blocks by name saves
-//! sending their bytes; otherwise the question costs a round trip and saves nothing. So the client asks if most blocks
-//! of its last put were present. Without such a sign, the client asks before its first large put, and then seldom.
+//! Most blocks are present when a user uploads slightly changed data again. A presence query by multihash then saves
+//! sending their bytes; otherwise the query costs a round trip and saves nothing. So the client queries if most blocks
+//! of its last put were present. Without such a sign, the client queries before its first large put, and rarely
+//! afterwards.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
@@ -10,9 +11,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 #[derive(Debug, Default)]
 pub(crate) struct DuplicatePredictor {
     are_likely: AtomicBool,
-    /// How many puts still skip the question because the last question saved nothing.
+    /// How many more puts skip the presence query, because the last query saved nothing.
     unasked: AtomicU32,
-    /// How many large puts still skip the question while duplicates are unlikely.
+    /// How many more large puts skip the presence query while duplicates are unlikely.
     large_unasked: AtomicU32,
 }
 
@@ -22,7 +23,7 @@ impl DuplicatePredictor {
         self.are_likely.store(blocks < 2 * present, Ordering::Relaxed);
     }
 
-    /// Records a question that saved nothing.
+    /// Records that a presence query saved nothing.
     pub(crate) fn asked_in_vain(&self) {
         if self.are_likely.load(Ordering::Relaxed) {
             self.unasked.store(UNASKED_AFTER_VAIN, Ordering::Relaxed);
@@ -30,7 +31,7 @@ impl DuplicatePredictor {
         self.large_unasked.store(LARGE_UNASKED_AFTER_VAIN, Ordering::Relaxed);
     }
 
-    /// Whether the client should ask for the blocks of a put before sending their `bytes`.
+    /// Whether the client should check which blocks of a put are present before sending their `bytes`.
     pub(crate) fn are_worth_a_question(&self, bytes: usize) -> bool {
         let count_down = |skips: &AtomicU32| {
             skips.try_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
@@ -43,9 +44,9 @@ impl DuplicatePredictor {
     }
 }
 
-/// How many puts skip the question after one that saved nothing.
+/// How many puts skip the presence query after a query that saved nothing.
 const UNASKED_AFTER_VAIN: u32 = 16;
 const LARGE_UNASKED_AFTER_VAIN: u32 = 64;
 
-/// From this size on, a put is worth a question without a sign of duplicates.
+/// A put of at least this size is worth a presence query even without a sign of duplicates.
 const LARGE_BYTES_MIN: usize = 256 << 10;

@@ -1,4 +1,4 @@
-//! The kinds of this crate's errors.
+//! Classifies this crate's errors by `ErrorKind`.
 
 use std::error::Error;
 

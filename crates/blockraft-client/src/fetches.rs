@@ -18,14 +18,14 @@ use crate::swarm::{SwarmError, unexpected};
 pub enum FetchRequestOutcome {
     /// All blocks were present.
     Needless(PinOutcome),
-    /// A member fetches for this pin.
+    /// A member is fetching the blocks of this pin.
     Placed(PinId),
 }
 
 impl PinSet {
     /// Pins `root` like [`add`](Self::add), and has a member with `swarm_fetch` fetch the missing blocks.
     ///
-    /// `origins` are up to 20 multiaddresses with peer ids. The fetch goes on without the client, until the pin is
+    /// `origins` are up to 20 multiaddresses with peer ids. The fetch continues without the client, until the pin is
     /// complete, [removed](Self::remove), or has failed. A repeated call joins the fetch, or begins a failed one again.
     ///
     /// # Errors
@@ -58,12 +58,13 @@ impl PinSet {
         }
     }
 
-    /// Waits until a pin is complete, and shows each status to `watch`. Any member tells the status, so the wait outlasts
-    /// the fetching member and the leader.
+    /// Waits until a pin is complete, and passes each status to `watch`. Any member can report the status, so the wait
+    /// survives a failure of the fetching member or the leader.
     ///
     /// # Errors
     ///
-    /// [`SwarmError::Unfetched`] if the fetch has failed, or the pin was removed. After other errors the fetch goes on.
+    /// [`SwarmError::Unfetched`] if the fetch has failed, or the pin was removed. After other errors the fetch
+    /// continues.
     pub async fn until_fetched(&self, pin: PinId, mut watch: impl FnMut(&FetchStatus)) -> Result<(), SwarmError> {
         let mut pause = PAUSE_MIN;
         loop {
@@ -96,7 +97,7 @@ impl PinSet {
 
     /// The status of the fetch for the pin with this root, and with the extent and the name of `options`.
     ///
-    /// Without such a pin, any incomplete pin of the root counts whose name contains that name.
+    /// If there is no such pin, any incomplete pin of the root matches if its name contains the given name.
     ///
     /// # Errors
     ///
@@ -133,7 +134,7 @@ impl PinSet {
     }
 }
 
-/// The first and the longest pause between two looks at a fetch.
+/// The first and the longest pause between two polls of a fetch's status.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 
 const PAUSE_MAX: Duration = Duration::from_millis(500);

@@ -5,7 +5,7 @@ use rand::RngExt;
 
 use crate::config::MemberAddress;
 
-/// Why no member can be asked first.
+/// Why the client can't choose a first member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoFirstMember {
     /// The configuration names no member.

@@ -1,4 +1,4 @@
-//! Getting blocks, verified.
+//! Gets blocks and verifies their hashes.
 
 use blockraft_blocks::{Block, CidTarget, HashCode, Multihash};
 use blockraft_protocol::client::{Consistency, GetResult, GiveUpReason, Operation, OperationResult};
@@ -12,17 +12,17 @@ use crate::read_failure;
 use crate::target::BlockKey;
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
-/// Why a block could not be fetched; an absent block is no error.
+/// Why a block could not be fetched; an absent block isn't an error.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum GetError {
-    /// No member could answer or had a readable copy. Try again later.
+    /// No member could respond or had a readable copy. Try again later.
     #[error("no node was available to read the block")]
     Unavailable(#[source] Unavailable),
-    /// The cluster refuses the request for good.
+    /// The cluster permanently refuses the request.
     #[error("node {node} refuses the get: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
@@ -30,7 +30,7 @@ pub enum GetError {
 }
 
 impl Client {
-    /// Gets a block; `None` if it is absent, as surely as `consistency` says.
+    /// Gets a block; `None` if it is absent. `consistency` decides how certain the absence is.
     ///
     /// The bytes inside an identity CID are returned as a block of [`HashCode::default`], without a request.
     ///
@@ -55,7 +55,8 @@ impl Client {
         multihashes: &[Multihash],
         consistency: Consistency,
     ) -> Vec<Result<Option<Block>, GetError>> {
-        // The requests begin in their turn. A closure inside of the stream would keep callers from moving between threads.
+        // The futures are created here, but each request starts only when it is polled. A closure inside the stream
+        // would make the caller's future not `Send`.
         let batches = multihashes.chunks(BATCH_BLOCKS_MAX);
         let getting: Vec<_> = batches.map(|batch| self.get_batch(batch, consistency)).collect();
         stream::iter(getting).buffered(self.pool.options.batches_max.max(1)).concat().await
@@ -110,8 +111,8 @@ impl Client {
                         unreadable = Some(multihash);
                         Err(MemberFailureKind::Unreadable)
                     }
-                    // The answer was full. If it contained at least one block, the same member is asked again, without
-                    // a failed attempt.
+                    // The response was full. If it contained at least one block, the same member is asked again, and no
+                    // failed attempt is counted.
                     GetResult::LeftOut => continue,
                 };
                 match found {
@@ -130,7 +131,7 @@ impl Client {
             if let Some(failure) = failure {
                 attempts.failed(response.node, failure);
             } else {
-                // Blocks have come, so those that were left out get the whole time.
+                // Some blocks have arrived, so the remaining blocks get a fresh timeout.
                 attempts = self.pool.attempts();
             }
         }
@@ -147,5 +148,5 @@ fn get_error(error: AskError) -> GetError {
     }
 }
 
-/// How many blocks one request asks for. Blocks of usual length then fit into one answer.
+/// How many blocks one request asks for. Blocks of usual length then fit into one response.
 const BATCH_BLOCKS_MAX: usize = 64;

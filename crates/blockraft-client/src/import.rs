@@ -1,4 +1,4 @@
-//! Imports: blocks that are put or found while an import is open are not collected.
+//! Imports: blocks that are put or found while an import is open are protected from garbage collection.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::references::check;
 
 /// An open import, kept open as long as the value lives.
 ///
-/// Open an import before the first put of a graph, [pin](Client::pin_set) the root, and end the import. A dropped import
+/// Open an import before the first put of a DAG, [pin](Client::pin_set) the root, and end the import. A dropped import
 /// expires in time. [`blockraft_files::keep`] takes these steps, and also ends the import after a failure.
 #[derive(Debug)]
 pub struct Import {
@@ -55,7 +55,7 @@ impl Client {
         }
     }
 
-    /// Ends an import, whoever holds it. If its upload is still under way, a collection can make the upload's pin fail.
+    /// Ends an import, whoever holds it. If its upload is still in progress, a GC run can make the upload's pin fail.
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl Import {
     /// [`DagError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
-        // The catalog reads no links inside a CID, so it doesn't know that such a target needs a pin.
+        // The catalog doesn't read the links inside an identity CID, so it doesn't know that such a target needs a pin.
         if let Some(target) = change.target.as_ref().filter(|target| inlines_links(target))
             && !self.is_pinned_recursively(target).await?
         {
@@ -154,5 +154,5 @@ async fn keep(client: Client, import: ImportId) {
     }
 }
 
-/// A tenth of the lease that nodes give.
+/// How often an open import is renewed: a tenth of the lease that nodes grant.
 const KEPT_EVERY: Duration = Duration::from_secs(60);

@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
 use crate::unavailable::MemberFailureKind;
 
-/// Why a node told nothing about its disk.
+/// Why a request about a node's storage failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum InspectError {
@@ -25,16 +25,16 @@ pub enum InspectError {
     /// The node's release doesn't know the request.
     #[error("the node {UPGRADE_NODE}")]
     OldRelease,
-    /// The request is for the administrator alone.
+    /// Only the administrator may make this request.
     #[error("only the client `admin` may ask this")]
     Forbidden,
-    /// The node gave no usable answer. The request is safe to repeat.
+    /// The node gave no usable response. The request is safe to repeat.
     #[error(transparent)]
     Unavailable(#[from] MemberFailureKind),
     /// The node tried and failed. The request is safe to repeat.
     #[error("{cause}")]
     Failed {
-        /// The node's own words.
+        /// The node's error message.
         cause: String,
     },
 }
@@ -52,7 +52,8 @@ impl Client {
         }
     }
 
-    /// The status of the bucket by one node's catalog, which may be behind. Needs no quorum; no other node is asked.
+    /// The status of the bucket according to one node's catalog, which may be behind. Needs no quorum; no other node is
+    /// asked.
     ///
     /// # Errors
     ///
@@ -64,17 +65,18 @@ impl Client {
         }
     }
 
-    /// Lets one node hash its next copies, and repair the bad ones from other members. For the client `admin` alone.
+    /// Makes one node verify the hashes of its next block copies, and repair the damaged ones from other members. Only
+    /// the client `admin` may call this.
     ///
-    /// `cursor` is `None` at first, then the `next` of that node's previous page. A pass ends when no further step is
-    /// asked for.
+    /// `cursor` is `None` at first, then the `next` of that node's previous page. A pass ends when the caller requests
+    /// no further step.
     ///
     /// # Errors
     ///
     /// [`InspectError`], at the latest a minute after [`request_time_max`](crate::ClientOptions::request_time_max).
     pub async fn scrub(&self, node: NodeId, cursor: Option<ScrubCursor>) -> Result<ScrubPage, InspectError> {
         let time_max = self.pool.options.request_time_max.saturating_add(REPAIRS_TIME);
-        // A pass that doesn't advance would never end.
+        // Reject a cursor that doesn't advance, or the pass would never end.
         let advances = |next: ScrubCursor| cursor.and_then(|cursor| cursor.after) != next.after;
         match self.inspect(node, InspectionRequest::Scrub(cursor), time_max).await? {
             InspectionResult::Scrubbed(page) if page.next.is_none_or(advances) => Ok(page),
@@ -83,7 +85,7 @@ impl Client {
         }
     }
 
-    /// Lets a node begin a comparison of all members' catalogs. For the client `admin` alone.
+    /// Makes a node start a comparison of all members' catalogs. Only the client `admin` may call this.
     ///
     /// # Errors
     ///
@@ -154,5 +156,5 @@ fn audit_in(result: InspectionResult) -> Result<CatalogAudit, InspectError> {
     }
 }
 
-/// How long the repairs of a step may wait for copies that no member has.
+/// How long the repairs of one scrub step may wait for copies that no member has.
 const REPAIRS_TIME: Duration = Duration::from_secs(60);

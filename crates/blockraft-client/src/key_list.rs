@@ -1,4 +1,4 @@
-//! The IPNS keys of all members, side by side.
+//! Merges the IPNS key lists of all members.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +79,7 @@ impl KeyList {
         voters.clone().count() < 2 * voters.filter(|node| holders.contains(node)).count()
     }
 
-    /// The names of the keys that belong on all members, each once.
+    /// The names of the keys that all members should hold, without duplicates.
     #[must_use]
     pub fn names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.keys.iter().filter_map(|key| key.name.as_deref()).collect();
@@ -120,5 +120,5 @@ impl KeyList {
     }
 }
 
-/// The name of the key of a member's peer id. Each member has another.
+/// The name of the key behind a member's peer id. Each member has a different key under this name.
 pub const SELF_KEY: &str = "self";

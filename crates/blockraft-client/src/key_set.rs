@@ -45,7 +45,7 @@ pub struct KeyChange {
     pub id: String,
     /// The members that have stored, or removed, the key.
     pub changed: Vec<NodeId>,
-    /// The members where the change is still to be made. They make it by themselves.
+    /// The members that haven't made the change yet. They catch up by themselves.
     pub left: BTreeMap<NodeId, SwarmError>,
     /// Whether the change is committed, and a stored key is on a majority of the voters that may have a swarm.
     #[doc(hidden)]
@@ -60,7 +60,7 @@ pub struct RecordTimes {
     pub lifetime: Option<Duration>,
     /// How long readers may cache a record.
     pub ttl: Option<Duration>,
-    /// The least sequence number.
+    /// The minimum sequence number.
     pub sequence: Option<u64>,
     /// Whether publishing succeeds without a record in the DHT or at a router.
     pub allows_offline: bool,
@@ -71,7 +71,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`SwarmError::NoMember`] if no member tells its keys.
+    /// [`SwarmError::NoMember`] if no member lists its keys.
     pub async fn key_set(&self) -> Result<KeySet, SwarmError> {
         let list = self.key_list(None).await;
         if list.asked.is_empty() {
@@ -118,7 +118,8 @@ impl Client {
         warnings
     }
 
-    /// Every private key that the members hand out, with its name and its first holder, and a sentence for each gap.
+    /// Exports every private key that the members hand out, with its name and its first holder. Also returns a message
+    /// for each gap in the export.
     #[doc(hidden)]
     pub async fn export_keys(&self) -> (Vec<(String, NodeId, PrivateKey)>, Vec<String>) {
         let set = KeySet { client: self.clone(), list: self.key_list(None).await, holder: None };
@@ -167,8 +168,8 @@ impl Client {
         KeyList { voters, ..KeyList::of(join_all(requests).await.into_iter().collect()) }
     }
 
-    /// The keys under which a reference is published. One member with a swarm answers, so a member that is down causes no
-    /// wait. A key that this member lacks has no name.
+    /// The keys under which a reference is published. One member with a swarm responds, so a member that is down causes
+    /// no wait. A key that this member lacks has no name.
     ///
     /// # Errors
     ///
@@ -207,7 +208,7 @@ impl KeySet {
         &self.list
     }
 
-    /// Lets each name stand for the key that this member holds, where members hold different keys.
+    /// Resolves each name to the key that this member holds, in case members hold different keys under one name.
     #[must_use]
     pub fn of_member(self, node: NodeId) -> Self {
         Self { holder: Some(node), ..self }
@@ -251,7 +252,8 @@ impl KeySet {
     ///
     /// [`SwarmError`]: the bytes are no key, or a member has another key under the name.
     pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChange, SwarmError> {
-        // A holder of the name refuses another key before any member has stored it.
+        // Start with a member that already holds this name: it rejects a different key before any member has stored
+        // that key.
         let first = match self.list.find(shared(name)?, None) {
             Ok(known) => &known.holders,
             Err(SwarmError::NoKey { .. }) => &self.list.asked,
@@ -275,7 +277,7 @@ impl KeySet {
         Ok(self.at_first(&[member], &SwarmOperation::SetPeerKey(key)).await?.1)
     }
 
-    /// Brings a key to the members that lack it. May be repeated.
+    /// Copies a key to the members that lack it. May be repeated.
     ///
     /// # Errors
     ///
@@ -342,7 +344,7 @@ impl KeySet {
         self.at_holders(key, &SwarmOperation::RenameKey { old: old.to_owned(), new: new.to_owned() }).await
     }
 
-    /// Changes a key at its holders, or a lost key at all members.
+    /// Sends a key change to the members that hold the key, or to all members if none holds it.
     async fn at_holders(&self, key: &ClusterKey, request: &SwarmOperation) -> Result<KeyChange, SwarmError> {
         let members = if key.holders.is_empty() { &self.list.asked } else { &key.holders };
         let change = self.at_all(key.id.clone(), members, request).await;
@@ -372,7 +374,7 @@ impl KeySet {
         Ok(self.at_first(holders, &publishing).await?.1)
     }
 
-    /// Ends the publishing under a key. The key is given by its name or, also if no member holds it, by its IPNS name.
+    /// Stops publishing under a key. The key is given by its name or, also if no member holds it, by its IPNS name.
     ///
     /// # Errors
     ///
@@ -383,7 +385,7 @@ impl KeySet {
         Ok(self.at_first(members, &SwarmOperation::Unpublish(key.to_owned())).await?.1)
     }
 
-    /// Waits until `deadline` for a member that is still starting.
+    /// Copies a key to a member. Waits until `deadline` if the member is still starting.
     async fn copy_to(
         &self,
         member: NodeId,
@@ -416,7 +418,7 @@ impl KeySet {
         }
     }
 
-    /// Asks one of `members` after the other, beginning with the client's own, until one takes the request.
+    /// Tries `members` one after the other, beginning with the client's current member, until one accepts the request.
     async fn ask_first(
         &self,
         members: &[NodeId],
@@ -426,7 +428,7 @@ impl KeySet {
         let mut reasons = Vec::new();
         let mut unknown = None;
         members.sort_by_key(|node| *node != self.client.pool.current());
-        // A second member would make another key.
+        // Retrying at a second member would generate a different key.
         let is_repeatable = !matches!(request, SwarmOperation::AddKey(_, None));
         let is_export = matches!(request, SwarmOperation::ExportKey(_));
         for node in members {
@@ -462,13 +464,13 @@ const fn has_no_swarm(error: &SwarmError) -> bool {
     matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. })
 }
 
-/// The name, unless it is that of each member's own key.
+/// Returns `name`, or an error if it is `self`, the name of each member's own key.
 fn shared(name: &str) -> Result<&str, SwarmError> {
     let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
     if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
 }
 
-/// Far more pages than the keys of a node fill.
+/// The page limit of a key listing: far more pages than the keys of a node fill.
 const PAGES_MAX: usize = 1_000;
 
 /// The pause between two attempts to reach a new member.

@@ -52,7 +52,7 @@ impl KnownMembers {
         self.state.lock().slots.iter().find(|slot| slot.member.node == node).map(Arc::clone)
     }
 
-    /// Takes over the members that a node reports, unless a node with a higher commit index has reported before.
+    /// Adopts the members that a node reports, unless a node with a higher commit index has reported before.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         let Some(group) = status.groups.first().filter(|_| self.others == UnlistedMembers::Learn) else { return };
         let mut state = self.state.lock();
@@ -65,7 +65,7 @@ impl KnownMembers {
         let kept = learnt.iter().filter(|slot| names(slot.member.node));
         let mut slots: Vec<Arc<MemberHandle>> = configured.iter().chain(kept).map(Arc::clone).collect();
         for member in &group.members {
-            // A member without a usable address can't be asked, and an address known before stays.
+            // A member without a usable address can't be contacted. If an address is already known, it is kept.
             let told = member.address.filter(|address| !address.ip().is_unspecified());
             let Some(address) = told.map(PeerAddress::from) else { continue };
             if let Some(slot) = slots.iter().find(|slot| slot.member.node == member.node) {
@@ -90,6 +90,6 @@ impl KnownMembers {
     }
 }
 
-/// How often a client in use asks for the current members. All members may get new addresses, one right after the
-/// other: if the client hasn't heard of the first new address when the last member moves, it finds no member any more.
+/// How often an active client refreshes its member list. All members may get new addresses in quick succession. If the
+/// client hasn't learnt the first new address by the time the last member moves, it can no longer find any member.
 pub(crate) const ASKED_EVERY: Duration = Duration::from_secs(2);

@@ -45,7 +45,7 @@ impl LeaderRoute {
         self.0.lock().is_allowed = is_allowed;
     }
 
-    /// Takes over the leader that a node reports, unless a later term's leader is known.
+    /// Adopts the leader that a node reports, unless a later term's leader is known.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         let reported = status.groups.first().and_then(|group| Some((group.term, group.leader?)));
         let mut state = self.0.lock();
@@ -56,7 +56,7 @@ impl LeaderRoute {
         self.0.lock().leader.map(|(_, leader)| leader)
     }
 
-    /// The longest block of a small write, while `requests` other requests of this client are under way.
+    /// The longest block of a small write, while `requests` other requests of this client are in progress.
     ///
     /// Nodes inline blocks of more than 4 KiB only under light load. The leader also saves such a put a round trip when
     /// the block isn't inlined, but then sends the bytes to all members. So a busy client stays with its member.
@@ -64,8 +64,8 @@ impl LeaderRoute {
         if requests < REQUESTS_MANY { QUIET_BYTES_MAX } else { SMALL_BYTES_MAX }
     }
 
-    /// Counts a request with so many small writes, and returns the leader if the request should go there instead of to
-    /// `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
+    /// Records a request and its number of small writes, and returns the leader if the request should go there instead
+    /// of to `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
     pub(crate) fn choose(
         &self,
         small_writes: usize,
@@ -91,7 +91,7 @@ impl LeaderRoute {
         None
     }
 
-    /// Closes the route for a while, after a request has failed at the leader.
+    /// Disables the leader route for a while, after a request has failed at the leader.
     pub(crate) fn failed(&self) {
         self.0.lock().failed_at = Some(Instant::now());
     }
@@ -101,18 +101,19 @@ fn is_recent(moment: Instant) -> bool {
     moment.elapsed() < PAUSE
 }
 
-/// With so many requests under way, a client is busy.
+/// A client counts as busy when it has this many requests in flight.
 const REQUESTS_MANY: usize = 8;
 
-/// The longest block of a small write while the client isn't busy: the most that the program inlines.
+/// The size limit for the block of a small write while the client isn't busy. It equals the largest block that the
+/// `blockraft` program inlines.
 const QUIET_BYTES_MAX: usize = 16 << 10;
 
-/// So many small writes are worth a second connection.
+/// The score, in small writes, at which a second connection to the leader pays off.
 const SCORE_MIN: usize = 16;
 const SCORE_MAX: usize = 2 * SCORE_MIN;
 
-/// So many small writes make up for one other request.
+/// Each other request cancels this many small writes in the score.
 const OTHER_REQUEST_COST: usize = 16;
 
-/// How long the route stays closed after a failure, and the time between two dials of one leader.
+/// How long the route stays disabled after a failure, and the time between two dials of one leader.
 const PAUSE: Duration = Duration::from_secs(10);

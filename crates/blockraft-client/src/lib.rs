@@ -20,7 +20,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5. The client speaks the `blockraft-protocol` protocol over `blockraft-transport-quic` and is independent of node
+//! The client speaks the `blockraft-protocol` protocol over `blockraft-transport-quic` and is independent of node
 //! internals. The [`types`] module re-exports the lower-layer types that callers need.
 //!
 //! # Example

@@ -1,4 +1,4 @@
-//! Changes of a pin in place, and references that keep their versions pinned.
+//! Edits pins in place, and sets how many versions of a reference stay pinned.
 
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::dag::NOTES_MAX;
@@ -12,8 +12,8 @@ use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl PinSet {
-    /// Gives an existing pin the [expiry of this set](Self::expiring), also an earlier one or none. Extent, name and
-    /// spelling of `options` select the pin. Tells whether there is such a pin.
+    /// Gives an existing pin the [expiry of this set](Self::expiring), even if that is earlier or absent. The extent,
+    /// name and CID version in `options` select the pin. Returns whether the pin exists.
     ///
     /// # Errors
     ///
@@ -25,8 +25,8 @@ impl PinSet {
         self.change_existing(DagChange::SetExpiry(root.clone(), options, self.terms.clone())).await
     }
 
-    /// Changes the expiry, metadata or owner of an existing pin in place. Extent, name and spelling of `options` select
-    /// the pin. Tells whether there is such a pin.
+    /// Changes the expiry, metadata or owner of an existing pin in place. The extent, name and CID version in `options`
+    /// select the pin. Returns whether the pin exists.
     ///
     /// # Errors
     ///

@@ -25,13 +25,13 @@ pub struct ListPage {
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum ListError {
-    /// No member could answer. Try again later, from the same cursor.
+    /// No member could respond. Try again later, from the same cursor.
     #[error("no node was available to list the blocks")]
     Unavailable(#[source] Unavailable),
-    /// The cluster refuses the request for good.
+    /// The cluster permanently refuses the request.
     #[error("node {node} refuses the listing: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
@@ -92,7 +92,7 @@ fn list_error(error: AskError) -> ListError {
     }
 }
 
-/// The most blocks in a requested page.
+/// The maximum number of blocks in a requested page.
 const PAGE_BLOCKS_MAX: u32 = 1_000;
 
 const _: () = assert!(PAGE_BLOCKS_MAX as usize <= BLOCKS_MAX);

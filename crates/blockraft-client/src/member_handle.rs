@@ -26,19 +26,20 @@ pub(crate) struct MemberHandle {
     pub(crate) member: MemberAddress,
     /// The address that last worked, and alternatives.
     endpoints: Arc<Mutex<MemberAddresses>>,
-    /// When and why the last dial failed, unless it succeeded.
+    /// When and why the last dial failed; `None` if it succeeded.
     dial_failure: Arc<Mutex<Option<(Instant, MemberFailureKind)>>>,
     dialer: Arc<dyn Dialer>,
     state: Mutex<ConnectionState>,
-    /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster answer since.
+    /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster response since.
     trip_micros: Arc<AtomicU64>,
-    /// Begin, end and result of the last liveness check. Many requests fall silent at once, and share a single check.
+    /// The start, end and result of the last liveness check. Many requests notice a silent member at once, and share a
+    /// single check.
     liveness: tokio::sync::Mutex<Option<(Instant, Instant, Liveness)>>,
 }
 
 #[derive(Debug)]
 struct MemberAddresses {
-    /// Initially, and mostly for ever, the configured address.
+    /// The address that last worked. It starts as the configured address, and usually never changes.
     reached: MemberAddress,
     /// The address that the cluster reports. If it differs from `reached`, the member has moved, or has another address
     /// for the client.
@@ -49,9 +50,9 @@ struct MemberAddresses {
 struct ConnectionState {
     /// The connection, or the dial in progress.
     dialing: Option<SharedDial>,
-    /// Until then, other members are asked first.
+    /// Until this time, the client prefers other members.
     avoided_until: Option<Instant>,
-    /// When the member answered last.
+    /// When the member responded last.
     heard_at: Option<Instant>,
 }
 
@@ -84,8 +85,8 @@ impl MemberHandle {
         self.candidates().len() > 1
     }
 
-    /// The connection, dialled if necessary. When the caller's patience ends, the dial goes on in the background, so
-    /// that a distant member is reached in the end.
+    /// Returns the connection, and dials if necessary. After `time_limit`, the dial continues in the background, so
+    /// that a distant member is reached eventually.
     pub(crate) async fn link(&self, time_limit: Duration) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         let dialing = self.dialing();
         match timeout(time_limit, dialing).await {
@@ -116,36 +117,36 @@ impl MemberHandle {
         !self.is_avoided() && self.open_link().is_some_and(|link| link.is_open())
     }
 
-    /// How long a liveness check waits for an answer: two round trips, since a distant member takes longer than one
+    /// How long a liveness check waits for a response: two round trips, since a distant member takes longer than one
     /// nearby.
     pub(crate) fn probe_timeout(&self) -> Duration {
         let trip = Duration::from_micros(self.trip_micros.load(Ordering::Relaxed));
         (2 * trip).clamp(PROBE_TIMEOUT, PROBE_TIMEOUT_MAX)
     }
 
-    /// Records the duration of an answer.
+    /// Records the duration of a response.
     fn record_response_time(&self, time: Duration) {
         self.trip_micros.fetch_min(micros(time), Ordering::Relaxed);
     }
 
-    /// Whether others should be asked first.
+    /// Whether the client should try other members first.
     pub(crate) fn is_avoided(&self) -> bool {
         self.state.lock().avoided_until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Lets others be asked first for a while.
+    /// Makes the client prefer other members for a while.
     pub(crate) fn avoid(&self) {
         self.state.lock().avoided_until = Some(Instant::now() + AVOIDED_FOR);
     }
 
-    /// Takes note of an answer.
+    /// Records that the member has responded.
     pub(crate) fn record_response(&self) {
         let mut state = self.state.lock();
         state.avoided_until = None;
         state.heard_at = Some(Instant::now());
     }
 
-    /// Makes sure that the member is alive, with a question if it wasn't heard for `silence_min`. A request sent to a
+    /// Makes sure that the member is alive, with a probe if it has been silent for `silence_min`. A request sent to a
     /// dead member would be lost, and its outcome unknown.
     pub(crate) async fn prove(
         &self,
@@ -170,7 +171,7 @@ impl MemberHandle {
         Ok(())
     }
 
-    /// Drops the connection, unless it has been replaced, and lets others be asked first.
+    /// Drops the connection, unless it has been replaced, and makes the client prefer other members.
     pub(crate) fn forget(&self, link: &Arc<dyn MemberConnection>) {
         let mut state = self.state.lock();
         let same = state
@@ -186,10 +187,10 @@ impl MemberHandle {
 
     /// Resolves when the member is found dead: its port is closed, or it is silent for `silence` after `wait`.
     ///
-    /// There is no check while bytes arrive from the member, such as the beginning of a long answer or acknowledgements
-    /// of a long request: on a saturated line, the member couldn't answer in time. The longer bytes have arrived, the
-    /// longer a silence may be: lost packets stall a line for several round trips, and a new attempt starts from the
-    /// beginning.
+    /// There is no check while bytes arrive from the member, such as the beginning of a long response or
+    /// acknowledgements of a long request: on a saturated link, the member couldn't respond in time. The longer bytes
+    /// have arrived, the longer a silence may be: lost packets stall a link for several round trips, and a new attempt
+    /// starts from the beginning.
     pub(crate) async fn until_dead(&self, link: &dyn MemberConnection, wait: Duration, silence: Duration) {
         let since = Instant::now();
         sleep(wait / 2).await;
@@ -222,11 +223,11 @@ impl MemberHandle {
         }
     }
 
-    /// Resolves after `deadline`, when the line to the member is idle or has had enough time for `bytes` at the slowest
-    /// accepted pace.
+    /// Resolves after `deadline`, once the network link to the member is idle or has had enough time for `bytes` at the
+    /// minimum accepted rate.
     ///
-    /// Blocks may occupy a narrow line for longer than expected, and a new attempt would start from the beginning.
-    /// `link` is the request's own connection, which another request may have made the slot forget.
+    /// Blocks may occupy a slow link for longer than expected, and a new attempt would start from the beginning. `link`
+    /// is the request's own connection, because another request may have removed that connection from this handle.
     pub(crate) async fn until_overdue(link: &dyn MemberConnection, deadline: Instant, bytes: u64) {
         let last = deadline + PACE_INTERVAL.mul_f64(bytes as f64 / PACE_BYTES as f64);
         sleep_until(deadline.checked_sub(PACE_INTERVAL).unwrap_or(deadline)).await;
@@ -280,9 +281,9 @@ impl MemberHandle {
         (begun, liveness)
     }
 
-    /// Asks over the existing connection first, at almost no cost. If no answer comes soon, the question may be stuck
-    /// behind other requests, and a new connection is tried as well. The new connection comes second because a
-    /// handshake costs both ends time, which an overloaded node lacks.
+    /// Probes over the existing connection first, at almost no cost. If no response comes soon, the probe may be stuck
+    /// behind other requests, so a new connection is tried as well. The new connection comes second because a handshake
+    /// costs both ends time, which an overloaded node can't spare.
     async fn check_liveness(&self) -> Liveness {
         let time_limit = self.probe_timeout();
         let mut endpoint = self.endpoint();
@@ -390,11 +391,11 @@ fn micros(time: Duration) -> u64 {
 /// How long other members are preferred after a failure.
 const AVOIDED_FOR: Duration = Duration::from_secs(1);
 
-/// The shortest patience of a liveness check. Together with the silence before the check, a silent member is left after
-/// a quarter of a second.
+/// The minimum timeout of a liveness check. Including the silence before the check, the client fails over from a silent
+/// member after a quarter of a second.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(150);
 
-/// The longest patience of a liveness check.
+/// The maximum timeout of a liveness check.
 const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 
 /// How long one address is dialled before the next is dialled as well.
@@ -403,12 +404,12 @@ const HEAD_START: Duration = Duration::from_millis(50);
 /// How long the result of a liveness check is reused.
 const LIVENESS_FRESH_FOR: Duration = Duration::from_millis(50);
 
-/// How long a line is observed to tell whether it is in use. With packet loss, a line may stand still for seconds.
+/// How long a link is observed to decide whether it is in use. With packet loss, a link may stall for seconds.
 const PACE_INTERVAL: Duration = Duration::from_secs(8);
 
-/// How many bytes move in that time on a line in use: several times more than liveness checks need, and less than
-/// congestion control sends over a long line after repeated losses.
+/// A link is in use if it moves this many bytes in `PACE_INTERVAL`. That is several times more than liveness checks
+/// need, and less than congestion control sends over a long-distance link after repeated losses.
 const PACE_BYTES: u64 = 32 << 10;
 
-/// The pause between liveness checks of a member that is alive and hasn't answered yet.
+/// The pause between liveness checks of a member that is alive and hasn't responded yet.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);

@@ -10,30 +10,30 @@ use crate::pool::{AskError, RequestKind};
 use crate::reports::reports;
 use crate::unavailable::Unavailable;
 
-/// Why a change of members has no outcome; repeating the change is always safe.
+/// Why a membership change returned no outcome. Repeating the change is always safe.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum ChangeMembersError {
     /// No member accepted the request.
     #[error("the members were not changed")]
     Unavailable(#[source] Unavailable),
-    /// The answer was lost.
+    /// The response was lost.
     #[error("whether the members were changed is unknown: node {node} took the request, and no outcome came back")]
     Unknown {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
     /// A removed member may have the last copy of a block or an IPNS key. Let the others copy it, or call
     /// [`change_members_accepting_data_loss`](Client::change_members_accepting_data_loss).
     #[error("{reason}")]
     LastCopy {
-        /// What would be lost.
+        /// A description of the data that would be lost.
         reason: String,
     },
     /// The client may not change the members.
     #[error("node {node} refuses the change: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
@@ -41,7 +41,7 @@ pub enum ChangeMembersError {
 }
 
 impl Client {
-    /// Changes the members of the cluster; only the client named `admin` may.
+    /// Changes the members of the cluster; only the client named `admin` may do this.
     ///
     /// Cancellation: whether the members were changed is unknown; ask again.
     ///
@@ -86,7 +86,7 @@ impl Client {
         let mut attempts = self.pool.attempts();
         let response = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
         match response.map(|response| response.result) {
-            // An earlier attempt without an answer may have begun the change.
+            // An earlier attempt without a response may have begun the change.
             Ok(OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo })
                 if attempts.unknown().is_some() =>
             {

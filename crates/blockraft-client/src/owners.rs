@@ -45,7 +45,7 @@ impl Client {
         }
     }
 
-    /// A page of the owners behind the name `after`; empty at the end.
+    /// A page of the owners after the name `after`; empty at the end.
     ///
     /// # Errors
     ///

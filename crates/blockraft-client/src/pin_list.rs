@@ -40,7 +40,8 @@ enum NextPage {
 }
 
 impl PinSet {
-    /// Lists all pins. Roots have version 1, and pins that differ only in the spelling of their root appear once.
+    /// Lists all pins. Roots are returned as CIDv1, and pins that differ only in the CID version of their root appear
+    /// once.
     #[must_use]
     pub fn list(&self) -> PinList {
         PinList { client: self.client.clone(), found: VecDeque::new(), next: NextPage::Nameless { after: None } }
@@ -48,7 +49,7 @@ impl PinSet {
 }
 
 impl PinList {
-    /// Skips the complete pins without a name, whose listing reads all blocks with links.
+    /// Skips the complete pins without a name, because listing them reads all blocks that have links.
     #[must_use]
     pub fn without_nameless(mut self) -> Self {
         self.found.retain(|pin| !(pin.name.is_empty() && pin.is_complete));
@@ -81,7 +82,7 @@ impl PinList {
 
     async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, DagError> {
         match self.client.ask_dag(DagOperation::Pins { after }).await? {
-            // A listing that doesn't advance would never end.
+            // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
                 let nameless =
                     |Pin { root, extent }| dag::NamedPin { root, extent, name: String::new(), is_complete: true };

@@ -49,14 +49,15 @@ impl PinSet {
         self
     }
 
-    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps a longer life.
+    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps its expiry if that is
+    /// later.
     #[must_use]
     pub const fn expiring(mut self, expires: Option<u64>) -> Self {
         self.terms.expires = expires;
         self
     }
 
-    /// Dates new pins at this time, in milliseconds since 1970, for pins that come from another system.
+    /// Sets the creation time of new pins, in milliseconds since 1970. Meant for pins that come from another system.
     #[must_use]
     pub const fn dated(mut self, time: Option<u64>) -> Self {
         self.terms.created = time;
@@ -86,7 +87,7 @@ impl PinSet {
         loop {
             let response = self.client.change(change.clone()).await;
             let MemberResponse { node, result } = response.map_err(|error| match (error, begun_at) {
-                // The leader may complete the pin.
+                // The leader may still complete the pin, so the outcome is unknown.
                 (DagError::Unavailable(_), Some(node)) => DagError::Unknown { node },
                 (error, _) => error,
             })?;
@@ -104,7 +105,8 @@ impl PinSet {
         }
     }
 
-    /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
+    /// Removes pins of `root`, including incomplete ones. Returns the widest extent among the pins; `None` if there was
+    /// none.
     ///
     /// Only the set's own pins are removed: a set without an owner leaves the pins of all owners alone.
     ///

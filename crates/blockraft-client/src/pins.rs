@@ -1,4 +1,4 @@
-//! Garbage collection, and what all requests about pins, imports and references share.
+//! Garbage collection, and the code that all requests about pins, imports and references share.
 
 use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
@@ -31,16 +31,16 @@ pub struct GcPage {
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum DagError {
-    /// No member could answer, and nothing was done. Try again later.
+    /// No member could respond, and nothing was done. Try again later.
     #[error("no node was available to carry out the request")]
     Unavailable(#[source] Unavailable),
-    /// No attempt was answered. The request may have been carried out, or may be yet.
+    /// No attempt got a response. The request may have been carried out, or may still be.
     #[error("whether the change took effect is unknown: node {node} took the request, and no outcome came back")]
     Unknown {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
-    /// Blocks of the graph are absent, so no block was pinned.
+    /// Blocks of the DAG are absent, so no block was pinned.
     #[error("{} blocks below {root} are absent, {} among them: put them first", missing.len(), first(missing))]
     Incomplete {
         /// The root.
@@ -54,7 +54,7 @@ pub enum DagError {
         /// The reason, as the node says.
         reason: String,
     },
-    /// An import is open that may need any block, or a graph is being pinned, so nothing is collected. Also the answer during
+    /// Nothing is collected, because an open import may need any block, or a DAG is being pinned. Also returned during
     /// an [alarm](crate::CatalogAudit::alarm).
     #[error("blocks are being imported or pinned: garbage collection can run once that has finished")]
     HeldByImport,
@@ -82,30 +82,30 @@ pub enum DagError {
     /// The node runs a release without these requests.
     #[error("node {node} {UPGRADE_NODE}")]
     TooOld {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
-    /// The cluster refuses the request for good.
+    /// The cluster permanently refuses the request.
     #[error("node {node} refuses: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
     },
-    /// The node's answer makes no sense.
+    /// The node's response makes no sense.
     #[error("node {node} sent a response that this release doesn't recognise")]
     Unexpected {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
 }
 
 impl Client {
-    /// Collects unpinned blocks, or counts them, on a page of the listing behind `after`.
+    /// Collects unpinned blocks, or counts them, on a page of the listing that starts after `after`.
     ///
-    /// **All blocks without a pin go**, also a block put a moment ago, but for blocks that an open
-    /// [import](Self::open_import) put or found. Only the client `admin` may remove blocks.
+    /// **All blocks without a pin are deleted**, even a block that was put a moment ago. The exception is blocks that
+    /// an open [import](Self::open_import) put or found. Only the client `admin` may remove blocks.
     ///
     /// # Errors
     ///
@@ -114,7 +114,7 @@ impl Client {
         let operation = DagOperation::Collect { after, limit: PAGE, purpose };
         match self.ask_dag(operation).await? {
             MemberResponse { result: DagResult::Collected { blocks, bytes, next }, node } => {
-                // A listing that doesn't advance would never end.
+                // Reject a cursor that doesn't advance, or the listing would never end.
                 let advances = next.is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(GcPage { blocks, bytes, next }).ok_or(DagError::Unexpected { node })
             }
@@ -130,7 +130,7 @@ impl Client {
     /// [`DagError`].
     pub async fn sweep(&self, after: Option<Multihash>) -> Result<GcSweep, DagError> {
         match self.ask_dag(DagOperation::Sweep { after }).await? {
-            // A listing that doesn't advance would never end.
+            // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
                 Ok(sweep)
             }
@@ -139,9 +139,10 @@ impl Client {
         }
     }
 
-    /// Counts unpinned blocks on a page of the listing behind `after`, and those that a continuous collection would take.
+    /// Counts unpinned blocks on a page of the listing that starts after `after`, and those that continuous GC would
+    /// delete.
     ///
-    /// The settings in the answer are those of the node that answered.
+    /// The settings in the response are those of the node that responded.
     ///
     /// # Errors
     ///
@@ -149,7 +150,7 @@ impl Client {
     pub async fn survey(&self, after: Option<Multihash>) -> Result<GarbageSurvey, DagError> {
         match self.ask_dag(DagOperation::Survey { after, limit: PAGE }).await? {
             MemberResponse { result: DagResult::Surveyed(survey), node } => {
-                // A listing that doesn't advance would never end.
+                // Reject a cursor that doesn't advance, or the listing would never end.
                 let advances = survey.next.is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(survey).ok_or(DagError::Unexpected { node })
             }
@@ -157,7 +158,8 @@ impl Client {
         }
     }
 
-    /// The CID of a listed root. The block of a stand-in has the bytes of its identity CID.
+    /// The CID of a listed root. For the placeholder of an identity CID, the CID's bytes are read from the placeholder
+    /// block.
     pub(crate) async fn pinned_cid(&self, root: DagNodeId) -> Result<Cid, DagError> {
         if !IdentityPlaceholder::marks(root.codec) {
             return Ok(cid(&root));
@@ -175,7 +177,7 @@ impl Client {
     ) -> BoxFuture<'_, Result<MemberResponse<DagResult>, DagError>> {
         Box::pin(async move {
             let effect = match &operation {
-                // A repetition that is carried out late would undo what came in between.
+                // A retry that is applied late would undo the writes that came in between.
                 DagOperation::Sweep { .. } | DagOperation::Collect { purpose: CollectPurpose::Remove, .. } => {
                     RequestKind::Write
                 }
@@ -197,7 +199,7 @@ impl Client {
         })
     }
 
-    /// Has a change carried out once, through whichever node answers.
+    /// Applies a change exactly once, through any node that responds.
     pub(crate) async fn change(&self, change: DagChange) -> Result<MemberResponse<DagResult>, DagError> {
         let operation = |request_id| DagOperation::InSession { turn: request_id, change: Box::new(change.clone()) };
         let mut attempts = self.pool.attempts();
@@ -235,5 +237,5 @@ fn first(missing: &[Cid]) -> String {
     missing.first().map_or_else(|| "none".to_owned(), ToString::to_string)
 }
 
-/// Blocks that one request looks at.
+/// The number of blocks that one request examines.
 const PAGE: u32 = 1_000;

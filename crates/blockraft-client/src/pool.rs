@@ -1,4 +1,4 @@
-//! The shared state of a client, and the path of a request to a member that answers.
+//! The shared state of a client, and the path of a request to a member that responds.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,13 +49,13 @@ pub(crate) struct MemberPool {
     pub(crate) deletes: WriteBatcher<Multihash, Result<DeleteOutcome, DeleteError>>,
 }
 
-/// What the answers have shown.
+/// The log positions seen in responses.
 #[derive(Clone, Copy, Debug, Default)]
 struct ObservedPositions {
-    /// The highest position of all answers.
+    /// The highest position of all responses.
     highest: Position,
-    /// The member that answered last, and the position of its answer. Answers about a node's status don't count, since
-    /// the client also requests them in the background.
+    /// The member that responded last, and the position of its response. Status responses don't count, since the client
+    /// also requests them in the background.
     last: Option<(NodeId, Position)>,
     /// The member that last refused any request because a disk is full, and when.
     full: Option<(NodeId, Instant)>,
@@ -64,25 +64,25 @@ struct ObservedPositions {
 /// The kind of a request, which decides whether the request may be repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestKind {
-    /// None: the request may be repeated after any outcome.
+    /// The request has no effect, and may be repeated after any outcome.
     Read,
-    /// The request may be repeated after any outcome, but once an answer was lost, only another answer tells the
+    /// The request may be repeated after any outcome, but once a response was lost, only another response tells the
     /// outcome.
     Repeatable,
     /// The request may be repeated only if it was certainly not carried out.
     Write,
-    /// A read by the client itself, which doesn't wait for a place among the callers' requests.
+    /// A background read by the client itself, which doesn't need one of the permits that limit the callers' requests.
     Background,
 }
 
-/// An answer and its member.
+/// A response, and the member that sent it.
 #[derive(Debug)]
 pub(crate) struct MemberResponse<A = OperationResult> {
     pub(crate) node: NodeId,
     pub(crate) result: A,
 }
 
-/// Why a request has no answer.
+/// Why a request failed, after all its attempts.
 #[derive(Clone, Debug)]
 pub(crate) enum AskError {
     /// The request was not carried out.
@@ -95,7 +95,7 @@ pub(crate) enum AskError {
     TooLarge(Arc<EncodeError>),
 }
 
-/// Why an attempt has no answer.
+/// Why a single attempt failed.
 #[derive(Debug)]
 pub(crate) enum AttemptError {
     /// The request was not carried out; another member may do so now.
@@ -132,12 +132,12 @@ impl MemberPool {
         }
     }
 
-    /// The highest position of all answers so far.
+    /// The highest position of all responses so far.
     pub(crate) fn position(&self) -> Position {
         self.seen.lock().highest
     }
 
-    /// The member that answered last, and the position of its answer.
+    /// The member that responded last, and the position of its response.
     pub(crate) fn last_response(&self) -> Option<(NodeId, Position)> {
         self.seen.lock().last
     }
@@ -184,7 +184,7 @@ impl MemberPool {
         });
     }
 
-    /// Takes over the members and the leader that a node reports.
+    /// Adopts the members and the leader that a node reports.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         if self.options.others == UnlistedMembers::Learn {
             self.known_members.learn(status);
@@ -213,7 +213,7 @@ impl MemberPool {
         }
     }
 
-    /// Repeats a request until a member answers, an error is final, or the time is over.
+    /// Repeats a request until a member responds, an error is final, or the deadline has passed.
     pub(crate) fn ask<'a, Q: TypedRequest>(
         self: &'a Arc<Self>,
         operation: &'a Q,
@@ -307,7 +307,7 @@ impl MemberPool {
         Box::pin(async move { self.attempt_among(slot, operation, kind, &mut RetryState::until(deadline)).await })
     }
 
-    /// Sends a request to a member, as one of `attempts`. Progress at the node moves the deadline for all of them.
+    /// Sends a request to a member, as one of `attempts`. Progress at the node extends the deadline for all of them.
     async fn attempt_among<Q: TypedRequest>(
         &self,
         slot: &MemberHandle,
@@ -316,7 +316,7 @@ impl MemberPool {
         attempts: &mut RetryState,
     ) -> Result<Q::Output, AttemptError> {
         let deadline = attempts.deadline();
-        // Writes that wait at a replaced leader may hold all places, and only a background request ends their wait.
+        // Writes that wait at a replaced leader may hold all permits, and only a background request ends their wait.
         let permit_count = u32::from(kind != RequestKind::Background);
         let _request_id = tokio::select! {
             permit = self.request_permits.acquire_many(permit_count) => permit,
@@ -324,8 +324,7 @@ impl MemberPool {
         };
         let timeout = DIAL_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
         let link = slot.link(timeout).await.map_err(AttemptError::Elsewhere)?;
-        // A member that died unnoticed is found before the write is sent, since afterwards the outcome would be
-        // unknown.
+        // Detect a dead member before the write is sent, because afterwards the outcome would be unknown.
         if matches!(kind, RequestKind::Repeatable | RequestKind::Write) {
             tokio::select! {
                 proven = slot.prove(&link, self.options.silence_min) => proven.map_err(AttemptError::Elsewhere)?,
@@ -405,7 +404,7 @@ fn refused(refusal: Refusal) -> AttemptError {
 
 pub(crate) const DISK_FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
 
-/// How long a caller waits for a dial before it asks another member; the dial goes on.
+/// How long a caller waits for a dial before it asks another member; the dial continues.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// How often a client asks who leads, while a write waits at the leader.

@@ -1,6 +1,6 @@
 //! Asking whether blocks are present before sending their bytes.
 //!
-//! The question is a put without bytes, see [`UnverifiedBlock::is_name`].
+//! The presence query is a put without bytes, see [`UnverifiedBlock::is_name`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use crate::attempts::RetryState;
 use crate::pool::{AskError, MemberPool, RequestKind};
 
 impl MemberPool {
-    /// The indices of blocks that are present already, in rising order; empty if a question isn't worthwhile. A node
-    /// confirms a block only after reading and checking its copy.
+    /// The indices of blocks that are present already, in ascending order; empty if a presence query isn't worthwhile.
+    /// A node confirms a block only after reading and checking its copy.
     pub(crate) async fn already_present(self: &Arc<Self>, blocks: &[Block], is_in_session: bool) -> Vec<usize> {
         let bytes = blocks.iter().map(|block| block.bytes().len()).sum();
         if !self.duplicates.are_worth_a_question(bytes) || is_in_session && self.may_change_yet() {
             return Vec::new();
         }
-        // The bytes are at hand, so sending them is better than waiting long for an answer.
+        // The bytes are at hand, so sending them is better than waiting long for a response.
         let mut attempts = RetryState::new(QUERY_TIME_MAX.min(self.options.request_time_max / 4));
         // The empty block is complete without bytes, so a request can't ask for its name alone.
         let is_asked = |(_, block): &(usize, &Block)| !block.bytes().is_empty();
@@ -46,8 +46,8 @@ impl MemberPool {
         Vec::new()
     }
 
-    /// Whether an abandoned write may still be carried out. The next write in the session rules that out; a question
-    /// doesn't.
+    /// Whether an abandoned write may still be carried out. The next write in the session rules that out; a presence
+    /// query doesn't.
     fn may_change_yet(&self) -> bool {
         self.session.0.try_lock().map_or(true, |session| session.as_ref().is_some_and(|session| session.is_open()))
     }
@@ -60,5 +60,5 @@ fn without_bytes(block: &Block) -> UnverifiedBlock {
 /// How many blocks of a put may turn out to be absent before the client sends all remaining blocks.
 const ABSENT_MAX: usize = 4;
 
-/// How long a question may take, at all members together.
+/// How long a presence query may take, across all members.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(2);

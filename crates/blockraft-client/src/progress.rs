@@ -1,4 +1,5 @@
-//! Progress behind a node, which moves a request's deadline: of a put to the peers, or of a transfer with the bucket.
+//! Extends a request's deadline while the node makes progress: replicating a put to its peers, or transferring blocks
+//! to or from the bucket.
 
 use std::future::pending;
 use std::pin::pin;
@@ -15,10 +16,11 @@ use crate::attempts::RetryState;
 use crate::dial::MemberConnection;
 use crate::typed_request::TypedRequest;
 
-/// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
-/// blocks travel from the node to its peers, or from the bucket to the node, and while a put waits for uploads.
+/// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline is extended
+/// while blocks travel from the node to its peers, or from the bucket to the node, and while a put waits for uploads.
 ///
-/// The node's count includes the blocks of other puts on the same lines, so the length of a put limits the delay.
+/// The node's byte count includes the blocks of other puts on the same links, so the extension is limited by the size
+/// of this put.
 pub(crate) async fn until_stalled(
     link: &dyn MemberConnection,
     node: NodeId,
@@ -100,24 +102,26 @@ async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads
     }
 }
 
-/// The longest delay of one request for a bucket, whose bytes may be those of other readers.
+/// The maximum extension of one request's deadline for bucket transfers. A limit is needed because the counted bytes
+/// may belong to other readers.
 pub(crate) const BUCKET_DELAY_MAX: Duration = Duration::from_secs(3_600);
 
 /// The bytes that count as progress: far more than an idle connection sends. A shorter put gets no further time.
 const STEP_BYTES: u64 = 64 << 10;
 
-/// How long a put goes on after progress. With packet loss, a line may stand still for seconds; and after the last
-/// byte, the node may take 10 s for the log entry.
+/// How long a put may continue after its last progress. With packet loss, a link may stall for seconds; and after the
+/// last byte, the node may take 10 s for the log entry.
 const STEP_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// The slowest accepted pace of a put, whose copies share a line with each other and with other puts.
+/// The minimum accepted rate of a put, whose copies share a link with each other and with other puts.
 const BYTES_PER_SECOND_MIN: u64 = 4 << 10;
 
-/// The longest delay of a deadline. By then a node has given up the put.
+/// The maximum extension of a deadline. By then the node has given up on the put.
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
-/// The pause before each question.
+/// The pause before each progress query.
 const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The most blocks named in a question, so that the questions don't look like a transfer on the client's own line.
+/// The maximum number of blocks named in a progress query, so that the queries don't look like a transfer on the
+/// client's own link.
 const NAMES_MAX: usize = 16;

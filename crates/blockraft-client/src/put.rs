@@ -21,18 +21,18 @@ use crate::typed_request::SMALL_BYTES_MAX;
 use crate::unavailable::{MemberFailureKind, Unavailable};
 use crate::write_batcher::BatchedWriteKind;
 
-/// What to do when the answer to a put is lost.
+/// What to do when the response to a put is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnUnknownOutcome {
-    /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the time is
-    /// over.
+    /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the deadline
+    /// has passed.
     ///
     /// After full disks or a batch that was put in part, the client then tries to learn each block's outcome or to rule
     /// the put out. Otherwise the call ends with [`PutError::Unknown`], and the put may still be carried out, until a
     /// later write of the same block by this client is done.
     #[default]
     Resolve,
-    /// Put outside of any session, and end with [`PutError::Unknown`].
+    /// Put outside of any session, and return [`PutError::Unknown`].
     Surface,
 }
 
@@ -50,11 +50,12 @@ impl Client {
         self.put_with(block, OnUnknownOutcome::default()).await
     }
 
-    /// Puts a block; `on_unknown` decides what happens when the answer is lost.
+    /// Puts a block; `on_unknown` decides what happens when the response is lost.
     ///
     /// # Errors
     ///
-    /// [`PutError`]; with [`OnUnknownOutcome::Resolve`], a lost answer is no error if a later attempt is answered.
+    /// [`PutError`]; with [`OnUnknownOutcome::Resolve`], a lost response isn't an error if a later attempt gets a
+    /// response.
     pub async fn put_with(&self, block: Block, on_unknown: OnUnknownOutcome) -> Result<PutOutcome, PutError> {
         let deadline = self.begin_write(&[*block.multihash()]).await.map_err(PutError::Unavailable)?;
         if on_unknown == OnUnknownOutcome::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {

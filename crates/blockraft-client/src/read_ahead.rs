@@ -13,7 +13,8 @@ use tokio::sync::OnceCell;
 use crate::access::ClientAccess;
 
 impl ClientAccess {
-    /// An access for long files. If the node has cold blocks, up to four further requests are under way or in memory.
+    /// Returns a `BlockAccess` that prefetches, for long files. If the node has cold blocks, up to four further
+    /// requests are in flight or buffered.
     #[must_use]
     pub fn reading_ahead(self) -> impl BlockAccess {
         ReadAhead { access: self, is_cold: Arc::default(), groups: Mutex::default() }
@@ -23,15 +24,15 @@ impl ClientAccess {
 #[derive(Debug)]
 struct ReadAhead {
     access: ClientAccess,
-    /// Asked at the first announcement, so a short file costs no further request.
+    /// Whether the node has cold blocks. Queried at the first announcement, so a short file costs no extra request.
     is_cold: Arc<OnceCell<bool>>,
     groups: Mutex<Vec<Weak<PrefetchGroup>>>,
 }
 
-/// Announced blocks. Their request ends with the group.
+/// Blocks that are prefetched in one request. Dropping the group cancels the request.
 struct PrefetchGroup {
     names: Vec<Multihash>,
-    /// Without the blocks that weren't found or read.
+    /// The fetched blocks, without those that were absent or unreadable.
     blocks: Shared<BoxFuture<'static, Arc<[Block]>>>,
 }
 
@@ -84,7 +85,7 @@ async fn get_early(access: ClientAccess, is_cold: Arc<OnceCell<bool>>, names: Ve
     if !*is_cold.get_or_init(ask).await {
         return Arc::default();
     }
-    // The reader's own request reports a failure.
+    // Errors are ignored here: the reader's own request will report them.
     access.get_blocks(&names).await.into_iter().flatten().flatten().collect()
 }
 

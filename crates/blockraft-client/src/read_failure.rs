@@ -9,8 +9,8 @@ use tokio::time::timeout;
 use crate::member_handle::MemberHandle;
 use crate::unavailable::MemberFailureKind;
 
-/// The failure of the bucket behind an unreadable block, or else behind a refusal. `None` for another cause, and if the
-/// node doesn't tell.
+/// Asks the node for the bucket failure that made `block` unreadable or, without a block, caused a refusal. `None` if
+/// the cause is different, or the node doesn't report one.
 pub(crate) async fn of_bucket(slot: &MemberHandle, block: Option<Multihash>) -> Option<MemberFailureKind> {
     let (head, tail) = InspectionRequest::BucketFailure(block).encode().ok()?.into_parts();
     let asking = async { slot.link(QUERY_TIMEOUT).await.ok()?.request(head, tail).await.ok() };
@@ -24,5 +24,5 @@ pub(crate) async fn of_bucket(slot: &MemberHandle, block: Option<Multihash>) -> 
     }
 }
 
-/// The node answers from its memory, and has answered a moment ago.
+/// Short, because the node responds from memory, and has responded a moment ago.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);

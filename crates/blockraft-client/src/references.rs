@@ -31,7 +31,7 @@ impl Client {
         }
     }
 
-    /// Lists references whose names begin with `prefix`, from the first name behind `after`.
+    /// Lists references whose names begin with `prefix`, from the first name after `after`.
     ///
     /// A page has at most `limit` references, and at most
     /// [`REFERENCES_MAX`](blockraft_protocol::client::reference::REFERENCES_MAX).
@@ -52,7 +52,7 @@ impl Client {
         let from = after.map(str::to_owned);
         match self.ask_dag(DagOperation::References { prefix, after: from, limit, consistency }).await? {
             MemberResponse { result: DagResult::References { references, next }, node } => {
-                // A listing that doesn't advance would never end.
+                // Reject a cursor that doesn't advance, or the listing would never end.
                 let advances = next.as_deref().is_none_or(|next| after.is_none_or(|after| after < next));
                 advances.then_some(ReferencePage { references, next }).ok_or(DagError::Unexpected { node })
             }
@@ -68,8 +68,8 @@ impl Client {
     /// # Errors
     ///
     /// [`DagError`]. After [`ReferenceDiffers`](DagError::ReferenceDiffers) the reference is as before. After
-    /// [`Unknown`](DagError::Unknown) the change may have been made, or may be yet: read the reference before another
-    /// attempt.
+    /// [`Unknown`](DagError::Unknown) the change may have been made, or may still be made: read the reference before
+    /// another attempt.
     pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
         match self.change(DagChange::ChangeReference(change)).await? {
@@ -81,7 +81,7 @@ impl Client {
     }
 }
 
-/// Nodes refuse a longer name as they refuse a request of a later release.
+/// Rejects a name that is too long. A node would refuse it in the same way as a request of a later release.
 pub(crate) const fn check(name: &str) -> Result<(), DagError> {
     if name.len() > NAME_BYTES_MAX { Err(DagError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
 }

@@ -16,7 +16,7 @@ use crate::unavailable::MemberFailureKind;
 /// A member with its response.
 pub type QueriedMember = (MemberAddress, Result<NodeStatus, StatusError>);
 
-/// Asks for the reports of the nodes that told their status.
+/// Asks for the reports of the nodes that returned their status.
 pub async fn reports(client: &Client, nodes: &[QueriedMember]) -> ClusterObservations {
     let observe = async |(member, status): &QueriedMember| {
         let observation = match status {
@@ -62,7 +62,7 @@ fn why_silent(error: &StatusError) -> NoReport {
     }
 }
 
-/// The status of one node, if the node answered.
+/// The status of one node, if the node responded.
 #[must_use]
 pub fn of_node(nodes: &[QueriedMember], node: NodeId) -> Option<&GroupStatus> {
     group(nodes.iter().find(|(member, _)| member.node == node)?.1.as_ref().ok()?)

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub(crate) struct CurrentSession(pub(crate) tokio::sync::Mutex<Option<Arc<Session>>>);
 
-/// A session of the client. New writes wait while too many are unanswered.
+/// A session of the client. New writes wait while too many writes have no response yet.
 #[derive(Debug)]
 pub(crate) struct Session {
     sequencer: Mutex<RequestSequencer>,
@@ -43,14 +43,14 @@ impl Session {
         Self { sequencer: Mutex::new(RequestSequencer::new(id)), abandoned: Mutex::default(), ended: Notify::new() }
     }
 
-    /// Begins a command for each block. Waits while too many commands are unanswered.
+    /// Starts a command for each block. Waits while too many commands have no response yet.
     ///
     /// If an abandoned command concerns one of the blocks, also waits for all commands before the abandoned one: only
-    /// then does the new turn rule the abandoned command out.
+    /// then does the new request id rule the abandoned command out.
     pub(crate) async fn begin(self: &Arc<Self>, names: Vec<Multihash>) -> PendingCommands {
         loop {
             let mut ended = std::pin::pin!(self.ended.notified());
-            // Enabled before the check, so that no end is missed.
+            // Enabled before the check, so that no notification is missed.
             ended.as_mut().enable();
             let first = if self.must_wait(&names) { None } else { self.sequencer.lock().begin(names.len() as u64) };
             if let Some(first) = first {
@@ -61,7 +61,7 @@ impl Session {
     }
 
     fn must_wait(&self, names: &[Multihash]) -> bool {
-        // No command has this number: the turn tells the first unanswered command of all.
+        // No command has this sequence number, so the request id names the session's oldest command without a response.
         let first_unanswered = self.sequencer.lock().request_id(Sequence(u64::MAX)).first_unanswered;
         let is_ours = |abandoned: &AbandonedCommands| abandoned.names.iter().any(|name| names.contains(name));
         self.abandoned.lock().iter().any(|abandoned| first_unanswered <= abandoned.last && is_ours(abandoned))
@@ -74,12 +74,13 @@ impl Session {
 }
 
 impl PendingCommands {
-    /// The turn of the first command, with the first unanswered command as of now.
+    /// The request id of the first command. It also names the oldest command that has no response yet.
     pub(crate) fn request_id(&self) -> RequestId {
         self.session.sequencer.lock().request_id(self.first)
     }
 
-    /// The commands were answered in `request_id`: abandoned commands before its first unanswered command are over.
+    /// Records the response to the commands sent with `request_id`. Abandoned commands below its `first_unanswered` can
+    /// no longer be applied.
     pub(crate) fn mark_responded(mut self, request_id: RequestId) {
         self.has_response = true;
         self.session.abandoned.lock().retain(|abandoned| request_id.first_unanswered <= abandoned.last);

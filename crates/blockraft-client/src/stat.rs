@@ -16,13 +16,13 @@ use crate::unavailable::Unavailable;
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum StatError {
-    /// No member could answer. Try again later.
+    /// No member could respond. Try again later.
     #[error("no node was available to look up the block")]
     Unavailable(#[source] Unavailable),
-    /// The cluster refuses the request for good.
+    /// The cluster permanently refuses the request.
     #[error("node {node} refuses the stat: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,
@@ -39,7 +39,7 @@ impl Client {
         Ok(self.stat(target, consistency).await?.is_some())
     }
 
-    /// The length of a block in bytes; `None` if it is absent, as surely as `consistency` says.
+    /// The length of a block in bytes; `None` if it is absent. `consistency` decides how certain the absence is.
     ///
     /// # Errors
     ///
@@ -83,7 +83,7 @@ impl Client {
     }
 }
 
-/// Batches of names without bytes.
+/// Splits multihashes into batches that fit into a request.
 pub(crate) fn of_names(multihashes: &[Multihash]) -> Vec<Vec<Multihash>> {
     let weight = |multihash: &Multihash| RequestWeight { header_bytes: multihash.as_bytes().len(), body_bytes: 0 };
     let weights: Vec<_> = multihashes.iter().map(weight).collect();

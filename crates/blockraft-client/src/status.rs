@@ -29,7 +29,7 @@ pub enum StatusError {
         /// The node.
         node: NodeId,
     },
-    /// The node doesn't answer.
+    /// The node doesn't respond.
     #[error("node {} at {}: {}", .0.node, .0.address, .0.failure)]
     Unreachable(MemberFailure),
 }
@@ -55,7 +55,8 @@ impl Client {
         self.status(&slot).await
     }
 
-    /// How long the stages of clients' puts took at a node since its start; `None` if the node's release doesn't tell.
+    /// How long the stages of clients' puts took at a node since its start; `None` if the node's release doesn't report
+    /// them.
     ///
     /// # Errors
     ///
@@ -70,9 +71,9 @@ impl Client {
         })
     }
 
-    /// The status of all nodes, each in its own view: nodes that the client knows, and nodes that their answers name.
+    /// The status of all nodes, each in its own view: nodes that the client knows, and nodes that their responses name.
     ///
-    /// A node without an answer is left out if the [furthest] node doesn't name it as a member.
+    /// A node without a response is left out if the [furthest] node doesn't name it as a member.
     pub async fn status_all(&self) -> Vec<(MemberAddress, Result<NodeStatus, StatusError>)> {
         let mut asked: Vec<(MemberAddress, Result<NodeStatus, StatusError>)> = Vec::new();
         let ask = async |slot: &MemberHandle| {
@@ -89,7 +90,7 @@ impl Client {
             responses.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.learn(said));
             asked.extend(responses);
         }
-        // An answer may have named a new address for a silent node.
+        // A response may have named a new address for a silent node.
         for (member, status) in asked.iter_mut().filter(|(_, status)| status.is_err()) {
             if let Some(slot) = self.pool.known_members.slot(member.node).filter(|slot| slot.may_have_moved()) {
                 (*member, *status) = ask(&slot).await;
@@ -124,7 +125,7 @@ impl Client {
                 let failure = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
                     Ok(OperationResult::Status(status)) => return Ok(status),
                     Ok(_) => unreachable!("the pool returns only responses that match the request type"),
-                    // The dial goes on.
+                    // The dial continues.
                     Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => {
                         continue;
                     }

@@ -23,10 +23,10 @@ use crate::unavailable::{MemberFailureKind, Unavailable};
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum SwarmError {
-    /// The cluster didn't answer, refuses, or runs an older release; or the pin can't be set.
+    /// The cluster didn't respond, refuses, or runs an older release; or the pin can't be set.
     #[error(transparent)]
     Cluster(#[from] DagError),
-    /// The member that has to do it can't be asked.
+    /// The member that must handle the request is unreachable.
     #[error("node {node} is not available: {failure}")]
     Away {
         /// The member.
@@ -37,7 +37,7 @@ pub enum SwarmError {
     /// Each member is down, or lacks a setting.
     #[error("no member can do this ({})", reasons.join("; "))]
     NoMember {
-        /// A sentence for each member.
+        /// The reason for each member.
         reasons: Vec<String>,
     },
     /// The member tried and failed.
@@ -45,9 +45,9 @@ pub enum SwarmError {
     Failed {
         /// The member.
         node: NodeId,
-        /// What the caller can do.
+        /// The kind of failure, which tells the caller what to do.
         fault: SwarmFailureKind,
-        /// The reason, in the node's words.
+        /// The reason, as the node reports it.
         cause: String,
     },
     /// The request can't be carried out as it is.
@@ -59,12 +59,12 @@ pub enum SwarmError {
     /// The fetch has ended without all blocks.
     #[error("the fetch ended without all blocks: {reason}")]
     Unfetched {
-        /// The reason, and who was asked.
+        /// The reason, including the peers that were asked.
         reason: String,
         /// The last status.
         status: Box<FetchStatus>,
     },
-    /// No member that answers has the key.
+    /// No member that responds has the key.
     #[error("there is no key {name:?}{}", if unasked.is_empty() { "" } else { " at the members that respond" })]
     NoKey {
         /// The name of the key.
@@ -86,7 +86,7 @@ pub enum SwarmError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedName {
-    /// `/ipfs/CID`, perhaps with a path behind.
+    /// `/ipfs/CID`, optionally followed by a path.
     pub path: String,
     /// How long the value may be cached.
     pub ttl: Duration,
@@ -131,7 +131,8 @@ impl Client {
                 self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
                 continue;
             }
-            // A second answer: all members were asked. Go on only for one that may yet take the request.
+            // A member has responded a second time, so all members were asked. Continue only if one of them may still
+            // accept the request.
             let mut others = attempts.unavailable(&self.pool.known_members.slots()).members;
             let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.failure));
             let reasons = reasons.collect();
@@ -156,7 +157,7 @@ impl Client {
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
                 Ok(result) => return succeeded(node, result),
-                // The dial goes on.
+                // The dial continues.
                 Err(AttemptError::Elsewhere(MemberFailureKind::Connecting))
                     if begun.elapsed() < self.pool.options.connect_time_max.min(time_max) =>
                 {
@@ -222,11 +223,11 @@ impl TypedRequest for SwarmOperation {
         Some(DecodedResponse::Refused(refusal))
     }
 
-    /// Most answers have no position.
+    /// Most responses have no position.
     fn is_status(&self) -> bool {
         true
     }
 }
 
-/// Longer than a node works on a record in the DHT.
+/// The extra time for DHT requests: longer than a node spends on one DHT record.
 const DHT_TIME: Duration = Duration::from_secs(90);

@@ -1,4 +1,4 @@
-//! Requests with the types of their answers.
+//! Requests with the types of their responses.
 
 use blockraft_protocol::client::{
     DagOperation, DagRequest, DagResponse, DagResult, Operation, OperationResult, Refusal, Request, Response,
@@ -9,13 +9,13 @@ use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use bytes::Bytes;
 
-/// A request that a node answers with an `Answer`.
+/// A request whose response type is known.
 pub(crate) trait TypedRequest: Sync {
     type Output: Send;
 
     fn encode(&self, position: Position) -> Result<Frame, EncodeError>;
 
-    /// The approximate number of bytes of blocks in the answer.
+    /// The approximate number of bytes of blocks in the response.
     fn response_bytes(&self) -> u64;
 
     /// The blocks that the node has to pass on to its peers.
@@ -23,7 +23,7 @@ pub(crate) trait TypedRequest: Sync {
         &[]
     }
 
-    /// Whether the node may need blocks from a bucket for the answer.
+    /// Whether the node may need blocks from a bucket for the response.
     fn reads_blocks(&self) -> bool {
         self.response_bytes() > 0
     }
@@ -37,7 +37,7 @@ pub(crate) trait TypedRequest: Sync {
     /// Reads a response; `None` if the response doesn't match the request.
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<Self::Output>>;
 
-    /// Whether the client requests the answer in the background, too.
+    /// Whether the client also sends this request in the background.
     fn is_status(&self) -> bool;
 }
 
@@ -124,7 +124,7 @@ impl TypedRequest for DagOperation {
     }
 }
 
-/// Whether the answer matches the request: the same kind, with an outcome for each block.
+/// Whether the response matches the request: the same kind, with an outcome for each block.
 fn fits(operation: &Operation, result: &OperationResult) -> bool {
     match (operation, result) {
         (Operation::Put { blocks } | Operation::PutInSession { blocks, .. }, OperationResult::Put { outcomes }) => {
@@ -139,7 +139,7 @@ fn fits(operation: &Operation, result: &OperationResult) -> bool {
             OperationResult::Delete { outcomes },
         ) => multihashes.len() == outcomes.len(),
         (Operation::List { cursor, .. }, OperationResult::List { next, .. }) => {
-            // A listing that doesn't advance would never end.
+            // Reject a cursor that doesn't advance, or the listing would never end.
             !matches!((cursor, next), (Some(from), Some(next)) if next.after <= from.after)
         }
         (Operation::Status, OperationResult::Status(_))
@@ -169,14 +169,14 @@ fn fits(operation: &Operation, result: &OperationResult) -> bool {
 /// alike.
 pub(crate) const SMALL_BYTES_MAX: usize = 4 << 10;
 
-/// The most bytes of blocks in a request of small writes. A heavier load stays with the client's member, so that the
-/// leader needn't send all its bytes to the other members.
+/// The maximum number of bytes of blocks in a request of small writes. A heavier load stays with the client's member,
+/// so that the leader needn't send all its bytes to the other members.
 const SMALL_WRITES_BYTES_MAX: usize = 64 << 10;
 
 /// The longest block that every cluster accepts.
 const GOT_BLOCK_BYTES: u64 = 2 << 20;
 
-/// The most bytes of blocks in an answer; further blocks are left out.
+/// The maximum number of bytes of blocks in a response; further blocks are left out.
 const RESPONSE_BYTES: u64 = 8 << 20;
 
 #[cfg(test)]

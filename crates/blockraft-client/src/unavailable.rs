@@ -40,16 +40,16 @@ pub enum MemberFailureKind {
     /// No connection was established in time.
     #[error("no connection yet")]
     Connecting,
-    /// Another node answers at the address.
+    /// Another node responds at the address.
     #[error("{}", describe_responder(*found))]
     OtherNode {
-        /// The node that answered.
+        /// The node that responded.
         found: NodeId,
     },
-    /// The member refuses the client's key, which was reported as lost.
+    /// The member refuses the client's key, which has been revoked.
     #[error("the node refuses this client's key, which was revoked (reported as lost)")]
     LostKey,
-    /// No answer came, or the connection ended.
+    /// No response came, or the connection ended.
     #[error("no answer")]
     NoResponse,
     /// The member was too busy.
@@ -64,19 +64,19 @@ pub enum MemberFailureKind {
     /// The bytes from the member don't match the block's hash.
     #[error("the node sent wrong bytes")]
     WrongBytes,
-    /// The answer doesn't match the request.
+    /// The response doesn't match the request.
     #[error("the node's response is malformed")]
     Malformed,
     /// A block exists, but only in the cluster's bucket, which fails for this member.
     #[error("the block exists, but can't be read from the bucket: {cause}")]
     Bucket {
-        /// The failure, in the member's words.
+        /// The failure, as the member reports it.
         cause: Arc<str>,
     },
     /// The member's settings don't allow the request.
     #[error("{cause}")]
     Declined {
-        /// The missing setting, in the member's words.
+        /// The missing setting, as the member reports it.
         cause: Arc<str>,
     },
 }
@@ -91,8 +91,8 @@ impl MemberFailureKind {
         )
     }
 
-    /// Whether a caller should hear of this failure although `later` came afterwards: what a member has said of itself
-    /// or of a block stays true when the member falls silent.
+    /// Whether this failure should be reported instead of the `later` one. A member's statement about itself or about a
+    /// block stays true when the member stops responding.
     pub(crate) const fn outweighs(&self, later: &Self) -> bool {
         let told = matches!(
             self,
@@ -180,7 +180,7 @@ impl fmt::Display for Unavailable {
     }
 }
 
-/// The error with its causes, since a list of failures has a single line for each.
+/// Formats the error with its causes, because a list of failures has only one line per member.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -13,7 +13,8 @@ use crate::session::{PendingCommands, Session};
 use crate::typed_request::TypedRequest;
 
 impl MemberPool {
-    /// Has one command per block, or one command without blocks, carried out, once. `operation` builds the request from the turn of the first command.
+    /// Applies a write exactly once: one command per block, or a single command if there are no blocks. `operation`
+    /// builds the request from the request id of the first command.
     ///
     /// If the session expired before any command was carried out, the write is repeated in a new session.
     pub(crate) async fn write<Q: TypedRequest>(
@@ -25,7 +26,8 @@ impl MemberPool {
         self.write_keeping_request_ids(names, operation, attempts).await.map_err(|(error, _)| error)
     }
 
-    /// Like [`write`](Self::write). After an error, the caller may ask about the turns until it drops them.
+    /// Like [`write`](Self::write). After an error, the caller may query the outcomes of the request ids until it drops
+    /// them.
     pub(crate) async fn write_keeping_request_ids<Q: TypedRequest>(
         self: &Arc<Self>,
         names: &[Multihash],

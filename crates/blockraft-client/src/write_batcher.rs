@@ -1,8 +1,8 @@
-//! Concurrent small writes share requests.
+//! Batches concurrent small writes into shared requests.
 //!
 //! A request costs the client and the node several times as much as a small block in it. So beyond [`ALONE_MAX`]
-//! concurrent writes, further writes wait until the earlier requests have ended, and go together in the next request.
-//! An additional request begins once it is full, or once a write has waited for [`WAIT_MAX`].
+//! concurrent writes, further writes wait until the earlier requests have ended, and are sent together in the next
+//! request. An additional request begins once it is full, or once a write has waited for [`WAIT_MAX`].
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -31,9 +31,9 @@ pub(crate) struct BatchedWriteKind<C: 'static, T: 'static, O: 'static> {
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
     pub(crate) write: fn(C, Vec<T>, Instant) -> BoxFuture<'static, Vec<O>>,
-    /// How long `write` may go on behind the deadline.
+    /// How long `write` may continue after the deadline.
     pub(crate) overtime: Duration,
-    /// The outcome for a caller whose request is late, or ended with its runtime.
+    /// The outcome for a caller whose request timed out, or was cancelled because its runtime shut down.
     pub(crate) unknown: fn(&C) -> O,
 }
 
@@ -47,7 +47,7 @@ struct BatcherState<T, O> {
     waiting: VecDeque<QueuedWrite<T, O>>,
     /// The number for the next write that has to wait.
     next: u64,
-    /// Requests under way with small writes.
+    /// Requests in flight with small writes.
     requests: usize,
     /// How many of these requests have a single write that never waited.
     alone: usize,
@@ -68,26 +68,27 @@ struct QueuedWrite<T, O> {
     requester: oneshot::Sender<O>,
 }
 
-/// A request under way for several callers, with the writes `first` to `last`.
+/// A request in flight for several callers, with the writes `first` to `last`.
 #[derive(Debug)]
 struct SharedRequest {
     first: u64,
     last: u64,
-    /// Blocks of abandoned writes, which go on for the other callers.
+    /// The blocks of abandoned writes. The request still carries them, because it continues for the other callers.
     abandoned: Vec<Multihash>,
 }
 
-/// A place among the requests, for a single write. On drop, waiting writes take the place over.
+/// A permit for a request with a single write. On drop, the permit passes to the waiting writes.
 struct BatchPermit<'a, C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     client: &'a C,
     kind: &'static BatchedWriteKind<C, T, O>,
 }
 
-/// A place among the requests, for waiting writes. Dropping the sender frees the place, even if the runtime ends.
+/// Holds a request permit and sends the waiting writes. Dropping the sender releases the permit, even if the runtime
+/// shuts down.
 struct BatchSender<C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     client: C,
     kind: &'static BatchedWriteKind<C, T, O>,
-    /// The first number of the shared request under way.
+    /// The first number of the shared request in flight.
     sending: Option<u64>,
     has_permit: bool,
 }
@@ -115,7 +116,7 @@ impl<T, O> Default for WriteBatcher<T, O> {
 }
 
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C, T, O> {
-    /// Writes `item`: alone if a place for a request is free, otherwise with others.
+    /// Writes `item`: in its own request if a permit is free, otherwise batched with other writes.
     pub(crate) async fn carry_out(&'static self, client: &C, item: T, deadline: Instant) -> O {
         let write_batcher = (self.write_batcher)(client);
         let name = (self.name)(&item);
@@ -137,7 +138,8 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
                 if write_batcher.needs_one_more(caller.number) {
                     tokio::spawn(BatchSender::new(client.clone(), self).run());
                 }
-                // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
+                // The request runs until the latest deadline of its callers, and only then reports whether it was ever
+                // sent.
                 match timeout_at(deadline + 2 * WAIT_MAX + self.overtime, outcome).await {
                     Ok(outcome) => outcome,
                     Err(_elapsed) => return (self.unknown)(client),
@@ -149,7 +151,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
 }
 
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, O> {
-    /// Takes over a place among the requests.
+    /// Takes over a request permit.
     const fn new(client: C, kind: &'static BatchedWriteKind<C, T, O>) -> Self {
         Self { client, kind, sending: None, has_permit: true }
     }
@@ -191,7 +193,7 @@ impl<T, O> WriteBatcher<T, O> {
     pub(crate) async fn without_abandoned(&self, names: &[Multihash], deadline: Instant) -> bool {
         loop {
             let mut ended = pin!(self.ended.notified());
-            // Enabled before the check, so that no end is missed.
+            // Enabled before the check, so that no notification is missed.
             ended.as_mut().enable();
             let is_ours = |abandoned: &Multihash| names.contains(abandoned);
             if !self.state.lock().shared.iter().any(|shared| shared.abandoned.iter().any(is_ours)) {
@@ -203,7 +205,7 @@ impl<T, O> WriteBatcher<T, O> {
         }
     }
 
-    /// Takes a place for a request with this write alone, or queues the write under a number.
+    /// Takes a permit for a request with only this write, or queues the write under a number.
     fn enter(&self, item: T, requester: oneshot::Sender<O>, deadline: Instant) -> Result<T, u64> {
         let mut state = self.state.lock();
         let is_light = state.requests == state.alone && state.alone < ALONE_MAX && state.waiting.is_empty();
@@ -218,7 +220,7 @@ impl<T, O> WriteBatcher<T, O> {
         Err(number)
     }
 
-    /// Takes a place if the waiting writes have just filled another request.
+    /// Takes a permit if the waiting writes have just filled another request.
     fn is_one_more_full(&self) -> bool {
         let mut state = self.state.lock();
         let waiting = state.waiting.len();
@@ -227,7 +229,8 @@ impl<T, O> WriteBatcher<T, O> {
         is_full
     }
 
-    /// Takes a place beyond the bound if the write still waits and no other caller has taken the additional place.
+    /// Takes one permit beyond the limit, if the write is still waiting and no other caller has taken that extra
+    /// permit.
     fn needs_one_more(&self, number: u64) -> bool {
         let mut state = self.state.lock();
         let needs = !state.is_one_more && state.queue_index_of(number).is_some();
@@ -239,8 +242,8 @@ impl<T, O> WriteBatcher<T, O> {
         needs
     }
 
-    /// The writes of the next request, and the number of the first. `None` frees the place: no write waits, or other
-    /// requests will take the writes soon.
+    /// The writes of the next request, and the number of the first. `None` releases the permit: no write waits, or
+    /// other requests will take the writes soon.
     fn next_request(&self) -> Option<(u64, Vec<QueuedWrite<T, O>>)> {
         let mut state = self.state.lock();
         let requests_max = if state.waiting.len() < WRITES_MAX { state.requests_max() } else { REQUESTS_MAX };
@@ -264,7 +267,7 @@ impl<T, O> WriteBatcher<T, O> {
 }
 
 impl<T, O> BatcherState<T, O> {
-    /// How many requests may be under way before writes wait. A request that hangs must not take the only place.
+    /// How many requests may be in progress before writes wait. A request that hangs must not take the only permit.
     fn requests_max(&self) -> usize {
         if self.late_at.is_some_and(|late| late.elapsed() < LATE_MEMORY) { 2 } else { 1 }
     }
@@ -281,7 +284,8 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPerm
         state.alone -= 1;
         match Handle::try_current() {
             Ok(runtime) if !state.waiting.is_empty() => {
-                // A runtime that is ending drops the sender at once, which takes the lock.
+                // Unlock first: a runtime that is shutting down drops the sender at once, and its destructor takes the
+                // lock.
                 drop(state);
                 runtime.spawn(BatchSender::new(self.client.clone(), self.kind).run());
             }
@@ -328,19 +332,19 @@ async fn all_gone<O>(requesters: &mut [oneshot::Sender<O>]) {
     }
 }
 
-/// So many concurrent writes of one kind get a request each.
+/// Up to this many concurrent writes of one kind each get their own request.
 const ALONE_MAX: usize = 2;
 
-/// How many full requests with small writes of one kind are under way at once, until a write is late.
+/// The maximum number of full requests of one kind in flight, until a write has waited for `WAIT_MAX`.
 const REQUESTS_MAX: usize = 8;
 
-/// The most writes in a request.
+/// The maximum number of writes in a request.
 const WRITES_MAX: usize = 64;
 
 /// How long a write waits before an additional request begins.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// How long a late write allows a second request.
+/// How long a second request stays allowed after a write has waited for `WAIT_MAX`.
 const LATE_MEMORY: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ pub(crate) fn is_one_host(ip: IpAddr) -> bool {
     !ip.is_unspecified() && !ip.is_multicast() && ip != IpAddr::V4(Ipv4Addr::BROADCAST)
 }
 
-/// The versions of a QUIC endpoint for clients alone: no member speaks version 0.
+/// The peer protocol versions of a QUIC endpoint that serves only clients. No member speaks version 0.
 pub(crate) const NO_PEERS: RangeInclusive<u16> = 0..=0;
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! The file `addresses.toml` with addresses that the cluster doesn't know yet.
 //!
-//! `init` writes host names into the file, because `node.toml` holds only IP addresses. `members move` and `members
-//! relocate` add new addresses. The node connects to the other members at these addresses, and reports its own to the
-//! cluster. Entries that the configuration has are deleted, and the file with the last entry. Programs of commit
-//! 868a06d read only `node.toml`.
+//! `init` writes host names into the file, because `node.toml` holds only IP addresses. `members move` and
+//! `members relocate` add new addresses. The node connects to the other members at these addresses, and reports its own
+//! to the cluster. An entry is deleted once the cluster's configuration has it, and the file is deleted with its last
+//! entry. Programs of commit 868a06d read only `node.toml`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -47,7 +47,7 @@ pub fn tell(path: &Path, moved: &MemberAddresses) -> Result<(), DataDirError> {
     file.replace(path)
 }
 
-/// Reads the addresses in the data directory at `path` that the cluster didn't know.
+/// Reads the addresses that the cluster didn't know yet from the data directory at `path`.
 pub(crate) fn read(path: &Path) -> Result<MemberAddresses, DataDirError> {
     read_file(path.join(FILE))
 }
@@ -103,7 +103,7 @@ pub(crate) fn write_file(path: PathBuf, told: &MemberAddresses) -> Result<(), Da
     written.map_err(|source| DataDirError::Io { attempt: "writing", path, source })
 }
 
-/// A started node, and the means to report new addresses to its cluster.
+/// The parts of a started node that report new addresses to its cluster.
 #[derive(Debug)]
 pub(crate) struct AddressReporter {
     pub(crate) path: PathBuf,
@@ -213,7 +213,8 @@ const ROUND: Duration = Duration::from_secs(1);
 /// How many rounds an address is tried before the other one: a dial over a long distance takes a while.
 const ROUNDS_PER_ATTEMPT: u32 = 4;
 
-/// The same once both addresses have failed: a lookup takes five seconds for each name server that is down.
+/// The number of rounds per address once both addresses have failed. A lookup takes five seconds for each name server
+/// that is down.
 const ROUNDS_PER_LATER_ATTEMPT: u32 = 12;
 
 #[cfg(test)]

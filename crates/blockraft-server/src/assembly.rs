@@ -39,7 +39,7 @@ use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::stored_fence::StoredFence;
 use crate::{address_file, revoked_keys};
 
-/// A started node and its surroundings.
+/// A started node, with the other parts that were opened for it.
 pub(crate) struct AssembledNode {
     pub(crate) node: Node,
     pub(crate) policy: Arc<KnownMembers>,
@@ -52,11 +52,11 @@ pub(crate) struct AssembledNode {
     pub(crate) table: Arc<dyn Table>,
     /// The first members that have IP addresses.
     pub(crate) addresses: BTreeMap<NodeId, SocketAddr>,
-    /// The keys that the data directory listed as lost.
+    /// The revoked keys that the data directory listed.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
     pub(crate) scrub_file: ScrubFile,
     pub(crate) file_watch: Arc<FileWatch>,
-    /// Without threads if the program has an opener of its own.
+    /// The default bucket opener. It has no threads if the program supplies its own opener.
     pub(crate) default_opener: DefaultOpener,
     pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
     pub(crate) is_rehearsal: bool,
@@ -90,7 +90,7 @@ pub(crate) async fn assemble(
     // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
     checkpoint.note_report(damage.as_deref());
     if damage.is_some() {
-        // The store may not report the damage again, and this start may still fail.
+        // Save the checkpoint now: the store may not report the damage again, and this start may still fail.
         scrub_file.write(checkpoint.clone()).await;
     }
 
@@ -144,15 +144,15 @@ pub(crate) async fn assemble(
         };
         let started = tokio::select! {
             biased;
-            // A copy must not take part, not even with a member that hasn't refused it.
+            // A clone of another node must not join the cluster, not even through a member that hasn't refused it.
             by = policy.refused_as(IdentityRefusal::Superseded) => return Err(refused_as_copy(node, by)),
             started = start_node(config, parts, &restore_fence) => started,
         };
         let node = started.inspect_err(|_| {
-            // A node that can't run can't wait for its turn.
+            // A node that can't start can't wait for the cluster's permit to rebuild its catalog.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
-        // At once, since the chores for a bucket have begun.
+        // Set the policy at once, because the bucket's background tasks have already started.
         node.set_cold_policy(cold);
         node.set_bucket_opener(opener);
         if let Some(Err(error)) = record.map(|record| record.mark_used(directory)) {
@@ -229,7 +229,7 @@ fn listen_address(settings: &Settings, expected: SocketAddr, is_rehearsal: bool)
         )));
     }
     if !is_where_expected {
-        // Correct behind address translation; otherwise no member or client can find this node.
+        // This is correct behind NAT. Otherwise no member or client can find this node.
         warn!(%listen, %expected, "listening_elsewhere_than_members_and_clients_were_told");
     }
     Ok(listen)

@@ -1,4 +1,4 @@
-//! Backups of a running cluster, and restores into a new data directory. The crate `blockraft-backup` keeps the backups.
+//! Backups of a running cluster, and restores into a new data directory. The module `repository` stores the backups.
 
 mod denylists;
 mod left_out_keys;

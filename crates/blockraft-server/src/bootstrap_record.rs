@@ -1,6 +1,6 @@
 //! The file `cluster.toml` with the cluster's first members.
 //!
-//! The file stands beside the authority's key, for later invitations.
+//! The file is stored beside the CA key, for later invitations.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -12,7 +12,7 @@ use thiserror::Error;
 use crate::data_dir::{MemberEntry, hex};
 use crate::file_access::with_owner;
 
-/// A cluster at its formation.
+/// The cluster's id and members at the time of its bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapRecord {
@@ -23,7 +23,7 @@ pub struct BootstrapRecord {
     pub cluster: ClusterId,
     /// The first members.
     ///
-    /// If some have host names, `addresses.toml` in the same folder holds all addresses.
+    /// If some have host names, `addresses.toml` in the same directory holds all addresses.
     #[serde(rename = "member")]
     pub members: Vec<MemberEntry>,
 }
@@ -37,7 +37,7 @@ pub enum BootstrapRecordError {
     Io {
         /// The file.
         path: PathBuf,
-        /// The error of the file system.
+        /// The file system error.
         source: io::Error,
     },
     /// The file can't be parsed.
@@ -51,7 +51,7 @@ pub enum BootstrapRecordError {
 }
 
 impl BootstrapRecord {
-    /// Reads `cluster.toml` in the folder that `init` made.
+    /// Reads `cluster.toml` in the directory that `init` made.
     ///
     /// # Errors
     /// See [`BootstrapRecordError`].

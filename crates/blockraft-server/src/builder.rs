@@ -62,7 +62,7 @@ pub struct ServerBuilder {
 }
 
 impl Server {
-    /// The builder of a server on `dir`: a data directory, or the folder in which an earlier start has created one.
+    /// The builder of a server on `dir`: a data directory, or the directory in which an earlier start has created one.
     pub fn builder(dir: impl Into<PathBuf>) -> ServerBuilder {
         ServerBuilder {
             dir: dir.into(),
@@ -78,7 +78,7 @@ impl Server {
 }
 
 impl ServerBuilder {
-    /// Forms a cluster of one node if the folder is missing or empty.
+    /// Bootstraps a single-node cluster if the directory is missing or empty.
     ///
     /// Without the setting `listen`, the node takes a free UDP port on loopback, and keeps the port over restarts.
     pub const fn create_if_missing(mut self) -> Self {
@@ -86,16 +86,16 @@ impl ServerBuilder {
         self
     }
 
-    /// Runs a member of the cluster that `plan` describes. The folder may be missing or empty.
+    /// Runs a member of the cluster that `plan` describes. The directory may be missing or empty.
     ///
-    /// On an empty folder, [`start`](Self::start) waits until all members have started on empty folders too. If the
-    /// cluster exists already, the start waits for [`admit`](crate::admit).
+    /// On an empty directory, [`start`](Self::start) waits until all members have started on empty directories too. If
+    /// the cluster exists already, the start waits for [`admit`](crate::admit).
     pub fn member_of(mut self, plan: ClusterPlan) -> Self {
         self.plan = Some(plan);
         self
     }
 
-    /// Gives a lone node the loopback ports of `blockraft serve`: 4001, and Kubo's 5001 and 8080 if those are free.
+    /// Gives a single node the loopback ports of `blockraft serve`: 4001, and Kubo's 5001 and 8080 if those are free.
     pub const fn standard_ports(mut self) -> Self {
         self.has_standard_ports = true;
         self
@@ -104,13 +104,13 @@ impl ServerBuilder {
     /// Lets a node with the file `catalog.damaged` run until the other members can spare it, as `blockraft serve` does.
     ///
     /// The server then ends with [`ErrorKind::CatalogDamaged`]: start it again. By default the start rebuilds at once,
-    /// which costs the leader if a majority does so.
+    /// and the cluster loses its leader if a majority does so.
     pub const fn rebuild_in_turn(mut self) -> Self {
         self.custom.stores.rebuild = RebuildTiming::InTurn;
         self
     }
 
-    /// Reads the settings from `file`, instead of `blockraft.toml` in the folder.
+    /// Reads the settings from `file`, instead of `blockraft.toml` in the directory.
     pub fn settings_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.settings_file = Some(file.into());
         self
@@ -180,7 +180,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Replaces the opener of the cluster's bucket, which knows `s3://bucket/prefix` and absolute folders.
+    /// Replaces the opener of the cluster's bucket, which by default supports `s3://bucket/prefix` and absolute
+    /// directory paths.
     ///
     /// The requests of your stores run on the server's runtime, and must not block it.
     pub fn bucket_opener(mut self, opener: Arc<dyn BucketOpener>) -> Self {
@@ -220,7 +221,7 @@ impl ServerBuilder {
                 blocking(move || location::init_single_node(&dir, address).or_kind(ErrorKind::Storage)).await?
             }
         };
-        // In a task, so that a cancelled start leaves no node without a supervisor.
+        // Run in a task, so that a cancelled start leaves no node without a supervisor.
         tokio::spawn(self.serve(path, settings, services, swarm)).await.or_kind(ErrorKind::Failed)?
     }
 
@@ -235,10 +236,11 @@ impl ServerBuilder {
         self.report(found.as_deref(), loaded)
     }
 
-    /// As [`read_settings`](Self::read_settings), and tries the settings, their files and the plan as a start does.
+    /// As [`read_settings`](Self::read_settings), and also validates the settings, their files and the plan as a start
+    /// does.
     ///
     /// # Errors
-    /// Those of a start before it opens a store or binds a port.
+    /// The errors that a start can have before it opens a store or binds a port.
     pub fn check_settings(&self) -> Result<Report, ServerError> {
         let (found, mut loaded) = self.load()?;
         self.check(found.as_deref(), &loaded)?;
@@ -358,7 +360,7 @@ impl ServerBuilder {
         swarm: Option<CheckedSwarm>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
-        // Read again, since the cluster's formation may have taken long.
+        // Read the list again, because the bootstrap may have taken a long time.
         let list = services.http_denylist.clone();
         let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
         let (denylist_file, list) = blocking(read).await?.unzip();
@@ -416,7 +418,7 @@ impl ServerBuilder {
         }
         let is_default = self.has_standard_ports && leaves_kubo_addresses(&services, address) && is_single_node;
         let listening = async {
-            // First, so that no request meets the node without its swarm.
+            // Open the swarm first, so that no request reaches the node before the swarm exists.
             if let Some(swarm) = swarm {
                 supervisor.swarm = Some(swarm.open(node.clone(), &path, denylist.clone()).await?);
             }
@@ -447,7 +449,7 @@ impl ServerBuilder {
     }
 }
 
-/// Whether the settings leave a lone node at `address` its default addresses for HTTP.
+/// Whether a single node at `address` keeps its default HTTP addresses with these settings.
 fn leaves_kubo_addresses(services: &ServiceSettings, address: SocketAddr) -> bool {
     !services.names_http && address == SINGLE_NODE_ADDRESS
 }

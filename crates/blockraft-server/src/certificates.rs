@@ -1,7 +1,7 @@
-//! Issues and renews certificates of nodes and clients, and replaces their authority.
+//! Issues and renews certificates of nodes and clients, and replaces their certificate authority (CA).
 //!
-//! Renewal needs the folder with the authority's key, but no running cluster, so expired certificates can be renewed
-//! too. A running node presents its new certificate within seconds.
+//! Renewal needs the directory with the CA key, but no running cluster, so expired certificates can be renewed too. A
+//! running node presents its new certificate within seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -22,12 +22,12 @@ use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
 use crate::{address_file, durable_file, file_access};
 
-/// The folder that `init` made, with the authority's key.
+/// The directory that `init` made, with the key of the certificate authority (CA).
 #[derive(Debug)]
 pub struct CaDirectory {
     path: PathBuf,
     authority: Authority,
-    /// The cluster at its formation.
+    /// The cluster's id and members at the time of its bootstrap.
     pub bootstrap_record: BootstrapRecord,
 }
 
@@ -57,7 +57,7 @@ pub enum SigningAuthority {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CertificateError {
-    /// The folder was not made by `init`.
+    /// The directory was not made by `init`.
     #[error("finding the certificate authority")]
     BootstrapRecord(#[from] BootstrapRecordError),
     /// The authority's certificate or key can't be read.
@@ -69,13 +69,13 @@ pub enum CertificateError {
     /// The data directory can't be read.
     #[error("reading the node's identity")]
     Node(#[from] DataDirError),
-    /// The client's folder can't be read.
+    /// The client's credentials directory can't be read.
     #[error("reading the client's identity")]
     Client(#[from] LoadError),
     /// A certificate is damaged or names no subject.
     #[error("reading a certificate")]
     Credentials(#[from] CredentialsError),
-    /// The client's folder can't be written.
+    /// The client's credentials directory can't be written.
     #[error("writing the client credentials")]
     Save(#[from] SaveError),
     /// The authority belongs to another cluster.
@@ -88,10 +88,10 @@ pub enum CertificateError {
         /// The cluster of the authority.
         authority: ClusterId,
     },
-    /// The certificate in the folder is not a client certificate.
+    /// The certificate in the directory is not a client certificate.
     #[error("{} is not a client credentials directory", path.display())]
     NotAClient {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
     /// The client name is taken.
@@ -103,7 +103,7 @@ pub enum CertificateError {
     /// Key and certificate belong to different authorities, as after only one of the two was restored from a backup.
     #[error("ca.key in {} belongs to none of the certificates in ca.pem: take both from the same backup", path.display())]
     OtherKey {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
     /// No old authority is left to drop.
@@ -120,18 +120,18 @@ pub enum CertificateError {
     Io {
         /// The attempted operation.
         attempt: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// The error of the file system.
+        /// The file system error.
         source: io::Error,
     },
 }
 
 impl CaDirectory {
-    /// Reads the folder that `init` made.
+    /// Reads the directory that `init` made.
     ///
     /// # Errors
-    /// `init` didn't make the folder, or the authority's key can't be read.
+    /// `init` didn't make the directory, or the CA key can't be read.
     pub fn open(path: &Path) -> Result<Self, CertificateError> {
         let bootstrap_record = BootstrapRecord::read(path)?;
         let certificate_path = path.join(AUTHORITY_CERTIFICATE);
@@ -185,7 +185,7 @@ impl CaDirectory {
 
     /// Drops the old authority, so that holders of certificates issued from now on trust only the successor.
     ///
-    /// The caller must have made sure that all members present certificates of the successor.
+    /// The caller must have made sure that all members present certificates from the successor.
     ///
     /// # Errors
     /// See [`CertificateError`]; nothing is changed while a known client has a certificate of the old authority.
@@ -211,7 +211,7 @@ impl CaDirectory {
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
 
-    /// Locks the folder until the returned file is closed, and reads the authority again: another process may have
+    /// Locks the directory until the returned file is closed, and reads the authority again: another process may have
     /// replaced it.
     fn lock(&mut self) -> Result<File, CertificateError> {
         let path = self.path.join(BOOTSTRAP_RECORD_FILE);
@@ -243,7 +243,7 @@ impl CaDirectory {
         Ok((node, credentials.validity()?))
     }
 
-    /// Gives the client whose folder is at `path` a new certificate and key under the same name.
+    /// Gives the client whose credentials directory is at `path` a new certificate and key under the same name.
     ///
     /// # Errors
     /// See [`CertificateError`].
@@ -260,10 +260,10 @@ impl CaDirectory {
         Ok(IssuedClient { name: name.clone(), validity: credentials.validity()?, signer: SigningAuthority::Authority })
     }
 
-    /// Makes the folder of a new client at `path`.
+    /// Creates the credentials directory of a new client at `path`.
     ///
-    /// The members come from the folder of the client `admin`, if that is beside the authority's key, and else from the
-    /// cluster's formation.
+    /// The members come from the directory of the client `admin`, if that is beside the CA key, and else from the
+    /// bootstrap record.
     ///
     /// # Errors
     /// See [`CertificateError`].
@@ -316,16 +316,16 @@ impl CaDirectory {
         Ok(names)
     }
 
-    /// The clients by their keys that aren't known to be revoked.
+    /// Lists the clients, ignoring keys that are known to be revoked.
     fn unrevoked_clients(&self) -> Result<Vec<IssuedClient>, CertificateError> {
         let copied = self.copied_records()?;
         let revoked = copied.iter().filter(|it| it.is_revoked).map(|it| it.record.key).collect();
-        // Revoking a name skips its expired keys, whose records would then hold the name for ever.
+        // Ignore expired keys. Revoking a name skips them, so their records would otherwise reserve the name forever.
         let unexpired = copied.into_iter().map(|copied| copied.record).filter(|it| it.validity.days_left() >= 0);
         self.clients_by(unexpired, &revoked)
     }
 
-    /// The clients by the newest key, of this directory or of `copied`, that isn't `ignored`.
+    /// Lists each client with its newest key that isn't `ignored`, from this directory or from `copied`.
     fn clients_by(
         &self,
         copied: impl Iterator<Item = KeyRecord>,
@@ -408,7 +408,7 @@ impl CaDirectory {
         self.path.join(ISSUED).join(format!("{name}.pem"))
     }
 
-    /// The keys of all certificates that a client got from this directory and that haven't ended, newest first.
+    /// The keys of all certificates that a client got from this directory and that haven't expired, newest first.
     ///
     /// Earlier releases kept a copy of the newest certificate only.
     ///
@@ -427,9 +427,9 @@ impl CaDirectory {
         Ok(keys)
     }
 
-    /// Keeps a copy of a client's certificate beside the authority's key, from where a member replicates its record.
+    /// Keeps a copy of a client's certificate beside the CA key, from where a member replicates its record.
     ///
-    /// The newest certificate comes first. Older ones, among them `replaced`, stay until they end: somebody may have
+    /// The newest certificate comes first. Older ones, among them `replaced`, stay until they expire: somebody may have
     /// their keys.
     fn note(&self, name: &ClientName, credentials: &Credentials, replaced: &str) -> Result<(), CertificateError> {
         let path = self.noted(name);
@@ -445,7 +445,7 @@ impl CaDirectory {
     }
 }
 
-/// Whether trusting `authority_pem` would lead the holder of `shown` back to an authority that other members may have
+/// Whether trusting `authority_pem` would make the holder of `shown` revert to an authority that other members may have
 /// dropped.
 pub(crate) fn leads_back(shown: &Credentials, authority_pem: &str) -> Result<bool, CredentialsError> {
     let offered = Credentials { authority_pem: authority_pem.to_owned(), ..shown.clone() };
@@ -458,7 +458,7 @@ fn read_text(path: &Path) -> io::Result<String> {
     text::read(File::open(path)?, text::BYTES_MAX)
 }
 
-/// Reads a text, which is empty without a file.
+/// Reads a text file. A missing file counts as empty.
 fn read_if_present(path: &Path) -> Result<String, CertificateError> {
     read_optional(path).map(Option::unwrap_or_default)
 }
@@ -484,7 +484,7 @@ pub(crate) fn replace_credentials(
     replace(dir, [(AUTHORITY_CERTIFICATE, authority_pem), (key, &key_pem), (certificate, certificate_pem)])
 }
 
-/// Replaces the given files of a folder, one after the other.
+/// Replaces the given files of a directory, one after the other.
 fn replace<const N: usize>(dir: &Path, files: [(&str, &str); N]) -> Result<(), CertificateError> {
     for (name, text) in files {
         let path = dir.join(name);
@@ -501,20 +501,21 @@ fn names(clients: &[ClientName]) -> String {
     clients.iter().map(ClientName::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// The number of days before a certificate's end at which nodes and `blockraft status` begin to warn.
+/// The number of days before a certificate's expiry at which nodes and `blockraft status` begin to warn.
 pub const WARNING_DAYS: i64 = 90;
 
-/// The subfolder of the authority's folder with copies of the client certificates.
+/// The subdirectory of the authority's directory with copies of the client certificates.
 pub(crate) const ISSUED: &str = "issued";
 
-/// The folder of the client that `init` makes.
+/// The credentials directory of the client that `init` creates.
 pub(crate) const ADMIN_DIR: &str = "client";
 
-/// The certificates of the trusted authorities; in the authority's folder and in the folder of each member and client.
+/// The certificates of the trusted authorities; in the authority's directory and in the directory of each member and
+/// client.
 pub(crate) const AUTHORITY_CERTIFICATE: &str = "ca.pem";
 pub(crate) const AUTHORITY_KEY: &str = "ca.key";
 
-/// The file of the authority's folder that is never replaced, and therefore serves as the lock.
+/// The file of the authority's directory that is never replaced, and therefore serves as the lock.
 pub(crate) const BOOTSTRAP_RECORD_FILE: &str = "cluster.toml";
 
 const CLIENT_CERTIFICATE: &str = "client.pem";

@@ -1,7 +1,8 @@
 //! The settings that a cluster holds for all members. Changes need the client `admin`, and no restart.
 //!
-//! A value has the form of the setting's variable, and takes the place of each member's own. The denylist is given as
-//! its text, and holds in addition to a member's own list. So does each named list, whose key is `http_denylist.NAME`.
+//! A value is written like the setting's environment variable, and overrides each member's own value. The denylist is
+//! given as its text, and applies in addition to a member's own list. So does each named list, whose key is
+//! `http_denylist.NAME`.
 
 mod cache;
 pub(crate) mod denylists;

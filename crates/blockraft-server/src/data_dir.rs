@@ -28,7 +28,7 @@
 //! ```
 //!
 //! A directory is formatted once, under a new incarnation. Serving never formats a directory: a node whose directory
-//! was wiped is a stranger to its cluster, and must not vote after losing the record of its earlier votes.
+//! was wiped is an unknown peer to its cluster, and must not vote after losing the record of its earlier votes.
 //!
 //! # If a file is lost
 //!
@@ -120,7 +120,7 @@ pub struct NodeFile {
     /// The incarnation of the directory, in hexadecimal digits.
     #[serde(with = "hex")]
     pub incarnation: Incarnation,
-    /// The address on which the node listens, if the node joined after the cluster's formation.
+    /// The address on which the node listens, if the node joined after the cluster's bootstrap.
     ///
     /// 0.0.0.0 stands for all addresses of the machine: other members reach the node by a host name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -214,9 +214,9 @@ pub enum DataDirError {
     Io {
         /// The attempted operation.
         attempt: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// The error of the file system.
+        /// The file system error.
         #[source]
         source: io::Error,
     },
@@ -239,7 +239,7 @@ impl DataDir {
         Self::fill(path, identity, credentials, reset_key)
     }
 
-    /// Writes the files of a new data directory into the existing folder `path`.
+    /// Writes the files of a new data directory into the existing directory `path`.
     pub(crate) fn fill(
         path: &Path,
         identity: &NodeFile,
@@ -313,7 +313,8 @@ impl DataDir {
         Ok(directory)
     }
 
-    /// Whether a formatted directory is at `path`. One that can't be read counts, and [`open`](Self::open) says why.
+    /// Whether a formatted directory is at `path`. An unreadable directory counts as formatted, and
+    /// [`open`](Self::open) reports the error.
     #[must_use]
     pub fn exists(path: &Path) -> bool {
         !is_absent(&path.join("node.toml"))
@@ -347,7 +348,7 @@ impl DataDir {
         self.path.join("witness")
     }
 
-    /// The file with the keys that the node refuses.
+    /// The file with the revoked keys.
     #[must_use]
     pub fn lost_keys(&self) -> PathBuf {
         self.path.join("lost-keys")
@@ -403,10 +404,10 @@ impl NodeFile {
     }
 }
 
-/// Makes a new folder that only the owner can read, and missing parent folders. An empty folder is taken over.
+/// Makes a new directory that only the owner can read, and missing parent directories. An empty directory is reused.
 ///
 /// # Errors
-/// The folder has contents, or can't be made.
+/// The directory has contents, or can't be made.
 pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
     let failed =
         |source| DataDirError::Io { attempt: "making", path: path.to_owned(), source: with_owner(path, source) };
@@ -425,12 +426,12 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
         }
         Err(_) => return Err(DataDirError::Exists { path: path.to_owned() }),
     }
-    // Some file systems reorder writes: without these syncs, a power cut could lose the folder and all files written
+    // Some file systems reorder writes: without these syncs, a power cut could lose the directory and all files written
     // below.
     changed.iter().try_for_each(|dir| File::open(dir)?.sync_all()).map_err(failed)
 }
 
-/// Whether `path` is a folder that holds nothing but `lost+found`, `blockraft.toml` and `bucket.env`.
+/// Whether `path` is a directory that holds nothing but `lost+found`, `blockraft.toml` and `bucket.env`.
 #[must_use]
 pub fn is_empty_directory(path: &Path) -> bool {
     holds_only(path, &NO_CONTENTS).unwrap_or(false)
@@ -453,7 +454,8 @@ pub(crate) fn holds_only(path: &Path, names: &[&str]) -> io::Result<bool> {
     Ok(true)
 }
 
-/// The folders that get a new name when `path` is made: its missing parents, and the nearest folder that exists.
+/// The directories that get a new entry when `path` is created: its missing parents, and the nearest existing
+/// directory.
 fn directories_with_new_names(path: &Path) -> Vec<PathBuf> {
     let mut changed = Vec::new();
     for dir in path.ancestors().skip(1) {
@@ -537,7 +539,8 @@ pub(crate) mod hex {
 /// The data directory format of this release.
 pub const FORMAT: u32 = 1;
 
-/// The folder that `mkfs` makes, and settings and keys for the first start.
+/// The entries that a directory may have and still count as empty: the directory that `mkfs` creates, and the settings
+/// and keys for the first start.
 pub(crate) const NO_CONTENTS: [&str; 3] = ["lost+found", "blockraft.toml", "bucket.env"];
 
 /// The node's certificate.
@@ -549,13 +552,13 @@ pub(crate) const NODE_KEY: &str = "node.key";
 /// The name of `node.toml` until a restore has ended.
 pub(crate) const UNFINISHED_RESTORE: &str = "node.toml.restoring";
 
-/// Marks the folder above a data directory until a restore has formed the node.
+/// Marks the parent of a data directory until a restore has created the node.
 pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
 
-/// The folder inside of `catalog` that keeps the old files during a rebuild.
+/// The directory inside of `catalog` that keeps the old files during a rebuild.
 pub(crate) const DAMAGED_CATALOG: &str = "damaged";
 
-/// The folder of the swarm.
+/// The directory of the swarm.
 pub(crate) const SWARM_DIR: &str = "swarm";
 
 /// The file that marks a directory as rolled back.

@@ -17,13 +17,13 @@ use crate::{durable_file, input_rules};
 
 const MARKER_FILE: &str = "had-denylist";
 
-/// A file, and what is known about its versions.
+/// A denylist file, and the versions of it that were seen and read.
 #[derive(Debug)]
 pub(crate) struct DenylistFile {
     path: PathBuf,
     /// The version that was read last, with or without success.
     read: Option<FileVersion>,
-    /// The version at the last look.
+    /// The version at the last check.
     seen: Option<FileVersion>,
     /// Whether the file has been blank since the start.
     is_blank: bool,
@@ -31,7 +31,7 @@ pub(crate) struct DenylistFile {
     marker: Option<PathBuf>,
 }
 
-/// What differs after a write, and after a replacement by another file. Lists can be too long to compare.
+/// File metadata that changes when the file is written or replaced. Lists can be too long to compare by content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct FileVersion {
     inode: u64,
@@ -100,7 +100,7 @@ impl DenylistFile {
         }
     }
 
-    /// Reads a new version once it has stayed the same between two looks. A half-written list would deny too little.
+    /// Reads a new version once it has stayed the same between two checks. A half-written list would deny too little.
     fn look(&mut self) -> Option<Result<Denylist, anyhow::Error>> {
         let version = FileVersion::of(&self.path);
         if core::mem::replace(&mut self.seen, version) != version || self.read == version {
@@ -133,7 +133,7 @@ fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     Ok(list)
 }
 
-/// Over ten million rules.
+/// The size limit for a denylist file: enough for over ten million rules.
 const BYTES_MAX: u64 = 1 << 30;
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);

@@ -24,7 +24,7 @@ pub struct ServerError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The path is no data directory. Check the path, or ask for a new node.
+    /// The path isn't a data directory. Check the path, or let the server create a new node.
     Missing,
     /// Another server uses the data directory.
     Locked,
@@ -60,7 +60,7 @@ pub(crate) enum CatalogDamage {
     NoSource,
 }
 
-/// This node was removed from its cluster for ever, so starting the node again is useless.
+/// This node was removed from its cluster forever, so starting the node again is useless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Removed {
     /// The node has applied the entry itself.
@@ -73,7 +73,7 @@ pub enum Removed {
         /// The newest configuration that the node took part in.
         index: LogIndex,
     },
-    /// The node missed its removal, but so many voters report it that the others are no majority.
+    /// The node missed its removal, but enough voters report it that the remaining ones aren't a majority.
     #[error(
         "node {node} was removed from the cluster, as node {by} says, permanently; before you delete its data directory, check \
          that `blockraft members list` no longer names the node and that the cluster has your data"
@@ -150,7 +150,7 @@ impl<T, E: Into<anyhow::Error>> OrKind<T> for Result<T, E> {
     }
 }
 
-/// Runs work on files outside of the runtime's threads.
+/// Runs blocking file work outside the runtime's worker threads.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ServerError> + Send + 'static,
 ) -> Result<T, ServerError> {

@@ -1,4 +1,4 @@
-//! Pauses pin expiry in a stopped node that goes back to an older state, which may lack renewals.
+//! Pauses pin expiry in a stopped node that is reverted to an older state, which may lack renewals.
 //!
 //! The pause is an ordinary log entry that sets `pin_expiry_paused`. It precedes all entries of the next leader.
 
@@ -49,7 +49,8 @@ pub(crate) fn after_recovery(stopped: &StoppedMember<'_>, log: &mut dyn LogStore
     Ok(())
 }
 
-/// What the entry depends on, from the catalog and from the entries that it hasn't applied yet.
+/// The state that decides the contents of the pause entry. It comes from the catalog and from the log entries that
+/// aren't applied yet.
 struct ExpiryPauseState {
     after: Anchor,
     is_needed: bool,

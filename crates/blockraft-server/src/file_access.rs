@@ -1,4 +1,4 @@
-//! Tells a missing file from an unreadable one, and checks who owns a volume.
+//! Distinguishes a missing file from an unreadable one, and checks who owns a volume.
 //!
 //! `Path::exists` reads every error as "absent", after which a node would replace intact data, or advise deleting it.
 
@@ -60,7 +60,8 @@ pub(crate) fn check_owner(directory: &Path) -> io::Result<()> {
 }
 
 fn check_writer(directory: &Path, owner: u32, writer: u32) -> io::Result<()> {
-    // Other users write only where the permissions invite them, as on a container's volume that belongs to root.
+    // Only root needs this check. Other users can write only where the permissions allow it, as on a container's volume
+    // that belongs to root.
     if writer != ROOT || owner == ROOT {
         return Ok(());
     }

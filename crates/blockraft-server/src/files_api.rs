@@ -1,4 +1,4 @@
-//! Files and folders through a server, with the default options of `blockraft-files`.
+//! Files and directories through a server, with the default options of `blockraft-files`.
 
 use std::path::Path;
 
@@ -11,14 +11,14 @@ use thiserror::Error;
 
 use crate::server::Server;
 
-/// Why a file or folder wasn't added. Repeating the call is safe.
+/// Why a file or directory wasn't added. Repeating the call is safe.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AddError {
     /// Reading or storing failed.
     #[error(transparent)]
     Add(#[from] AddPathError),
-    /// The blocks couldn't be protected from collection.
+    /// The blocks couldn't be protected from garbage collection.
     #[error("pinning the added content")]
     Pin(#[from] PinError),
 }
@@ -30,7 +30,7 @@ impl Server {
         NodeAccess { node: self.node.clone(), consistency: Consistency::default() }
     }
 
-    /// Adds and pins a file or a whole folder, like `blockraft add`, and returns the root.
+    /// Adds and pins a file or a whole directory, like `blockraft add`, and returns the root.
     ///
     /// # Errors
     ///
@@ -44,7 +44,7 @@ impl Server {
         keep(self.node.pin_set(), &PinOptions::default(), add).await
     }
 
-    /// Writes the file or folder `root` to the new path `target`, all or nothing.
+    /// Writes the file or directory `root` to the new path `target`, all or nothing.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Fences a running node that meets members of the history that it has left.
+//! Fences a running node that meets members of another history of the same cluster.
 //!
 //! Two clusters can have the same id, and neither counts the other's nodes as members. The one that the operator didn't
 //! intend must stop acknowledging writes:

@@ -1,4 +1,4 @@
-//! The HTTP server of a node, as the settings say, and its certificate, which is read again when the files change.
+//! Starts a node's HTTP server from the settings, and reloads its certificate when the files change.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub(crate) struct HttpService {
     pub(crate) names: watch::Sender<BTreeMap<NodeId, String>>,
 }
 
-/// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
+/// Serves HTTP as the settings say, or on those of Kubo's default addresses that are free.
 pub(crate) async fn start(
     node: &Node,
     services: &ServiceSettings,
@@ -198,7 +198,7 @@ impl HttpsCertificate {
         Ok(Some(Self { files, shown, tls }))
     }
 
-    /// Shows new certificates to clients until the node ends.
+    /// Reloads the certificate when its files change, until the node stops.
     async fn keep(mut self) {
         let mut failures = 0_u64;
         loop {
@@ -209,7 +209,8 @@ impl HttpsCertificate {
                 Ok(()) => failures = 0,
                 Err(error) => {
                     failures += 1;
-                    // The two files of a new certificate are rarely replaced at the same moment.
+                    // Warn only at the second failure, because the two files of a new certificate are rarely replaced
+                    // at the same moment.
                     if failures == 2 {
                         warn!(error = format!("{error:#}"), "new_http_certificate_unusable");
                     }
@@ -236,7 +237,7 @@ impl CertificateFiles {
     }
 }
 
-/// Without the key.
+/// Omits the private key.
 impl core::fmt::Debug for CertificatePem {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("CertificatePem").finish_non_exhaustive()
@@ -252,7 +253,8 @@ pub(crate) const KUBO_ADDRESSES: HttpAddresses = HttpAddresses {
 /// How often the files are read.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The version of Kubo that IPFS clients are told by default. Some compare it: `ipfshttpclient` accepts 0.4.23 to 0.8.0.
+/// The version of Kubo that is reported to IPFS clients by default. Some clients check it: `ipfshttpclient` accepts
+/// 0.4.23 to 0.8.0.
 const KUBO_VERSION: &str = "0.7.0";
 
 /// The version for Kubo's own command line, which sends line breaks in file names unescaped to versions before 0.23.

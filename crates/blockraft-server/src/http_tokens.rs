@@ -15,9 +15,9 @@ use thiserror::Error;
 pub struct TokenGrant {
     /// The permissions.
     pub scope: TokenScope,
-    /// The limit for the bytes stored with the token in all.
+    /// The limit for the total bytes stored with the token.
     pub quota: Option<u64>,
-    /// The end in seconds since 1970.
+    /// The expiry in seconds since 1970.
     pub end: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ pub enum HttpTokenError {
     /// The name is taken.
     #[error("there is a token called {0} already")]
     Exists(TokenName),
-    /// The reference with this name is no token of this release.
+    /// The reference with this name isn't a token that this release can read.
     #[error("{}: made by a later release, and can't be read", blockraft_input::escape::escaped(.0))]
     Foreign(String),
     /// A request failed.
@@ -52,7 +52,7 @@ pub enum HttpTokenError {
 }
 
 impl TokenGrant {
-    /// Rights without a quota and without an end.
+    /// Rights without a quota and without an expiry.
     #[must_use]
     pub const fn new(scope: TokenScope) -> Self {
         Self { scope, quota: None, end: None }
@@ -102,7 +102,7 @@ async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)
     }
 }
 
-/// Sets the marker that keeps loopback closed after the last token is revoked.
+/// Sets the marker that keeps tokens required on loopback after the last token is revoked.
 async fn require_tokens(client: &Client) -> Result<(), DagError> {
     let name = Reserved::TokensRequired.prefix();
     if client.reference(name, Consistency::Linearizable).await?.is_some() {
@@ -115,7 +115,7 @@ async fn require_tokens(client: &Client) -> Result<(), DagError> {
     }
 }
 
-/// All tokens in the order of their names. The stream goes on after [`HttpTokenError::Foreign`].
+/// All tokens in the order of their names. The stream continues after [`HttpTokenError::Foreign`].
 pub fn list(client: &Client) -> BoxStream<'_, Result<ListedToken, HttpTokenError>> {
     let pages = stream::try_unfold(Some(None::<String>), move |next| async move {
         let Some(after) = next else { return Ok::<_, HttpTokenError>(None) };
@@ -152,7 +152,7 @@ async fn clear(client: &Client, name: &str) -> Result<bool, DagError> {
         let Some(found) = client.reference(name, Consistency::Linearizable).await? else { return Ok(false) };
         let change = ReferenceChange { name: name.to_owned(), expected: Some(found.current.target), target: None };
         match client.change_reference(change).await {
-            // A write with the token was faster.
+            // A concurrent write with the token has changed the reference, so try again.
             Err(DagError::ReferenceDiffers) => {}
             changed => return changed.map(|()| true),
         }

@@ -1,6 +1,6 @@
-//! Forms a cluster.
+//! Bootstraps a cluster.
 //!
-//! Makes the cluster id, the authority, a data directory per first member, and a client folder.
+//! Creates the cluster id, the CA, a data directory for each initial member, and a client credentials directory.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -23,22 +23,22 @@ use crate::file_access::is_present;
 /// The options of `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitOptions {
-    /// The folder for all files of the cluster.
+    /// The directory for all files of the cluster.
     ///
-    /// The folder must be empty, or not exist yet.
+    /// The directory must be empty, or not exist yet.
     pub dir: PathBuf,
     /// The listen address of each member, for members and clients alike; the first address belongs to node 1.
     pub addresses: Vec<SocketAddr>,
 }
 
-/// The cluster that `init` formed.
+/// The cluster that `init` created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitializedCluster {
     /// The new cluster.
     pub cluster: ClusterId,
     /// The members.
     pub members: Vec<InitializedMember>,
-    /// The folder for clients.
+    /// The client credentials directory.
     pub client_dir: PathBuf,
 }
 
@@ -53,7 +53,7 @@ pub struct InitializedMember {
     pub data_dir: PathBuf,
 }
 
-/// Why no cluster was formed.
+/// Why no cluster was created.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum InitError {
@@ -90,14 +90,14 @@ pub enum InitError {
     /// A certificate couldn't be issued.
     #[error("issuing certificates")]
     Issue(#[from] IssueError),
-    /// A folder couldn't be made.
+    /// A directory couldn't be made.
     #[error(transparent)]
     Directory(#[from] DataDirError),
 }
 
-/// Forms a cluster.
+/// Bootstraps a cluster.
 ///
-/// After an interruption the folder may be removed and the cluster formed again: no node has run yet.
+/// After an interruption the directory may be removed and the cluster created again: no node has run yet.
 ///
 /// # Errors
 /// See [`InitError`].
@@ -106,7 +106,7 @@ pub fn run(options: InitOptions) -> Result<InitializedCluster, InitError> {
     form(dir, &addresses.into_iter().map(PeerAddress::from).collect::<Vec<_>>())
 }
 
-/// Forms a cluster like [`run`], of members with host names or IP addresses.
+/// Bootstraps a cluster like [`run`], for members with host names or IP addresses.
 ///
 /// A member with a host name listens on all addresses of its machine; [`InitializedMember::address`] is then 0.0.0.0.
 ///
@@ -119,7 +119,7 @@ pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<InitializedCluste
     form_with(dir, addresses, make_new)
 }
 
-/// As [`form`], with `prepare` in place of the making of the folder.
+/// As [`form`], but calls `prepare` instead of creating the directory.
 pub(crate) fn form_with(
     dir: PathBuf,
     addresses: &[PeerAddress],
@@ -140,7 +140,7 @@ pub(crate) fn form_with(
 
     let unreadable = |source| DataDirError::Io { attempt: "reading", path: dir.clone(), source };
     if members.len() > 1 && is_present(&dir.join("blockraft.toml")).map_err(unreadable)? {
-        // Only a lone node reads the settings beside its data directory.
+        // Only a single node reads the settings beside its data directory.
         return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
     }
     prepare(&dir)?;
@@ -181,8 +181,8 @@ pub(crate) fn form_with(
     Ok(InitializedCluster { cluster, members: formed, client_dir })
 }
 
-/// The validity of a member's first certificate. The ends are 30 days apart, so that a missed renewal stops a single
-/// node, and not the cluster.
+/// The validity of a member's first certificate. The members' expiry dates are 30 days apart, so that a missed renewal
+/// stops a single node, and not the cluster.
 pub(crate) fn first_validity(node: NodeId) -> Validity {
     let earlier = u32::try_from(node.0).unwrap_or(0).saturating_mul(DAYS_BETWEEN_ENDS);
     Validity::starting_now(SUBJECT_DAYS.saturating_sub(earlier))
@@ -193,7 +193,7 @@ pub(crate) fn draw_reset_key() -> [u8; 64] {
     core::array::from_fn(|_| random())
 }
 
-/// The data directory of a lone node, inside the folder that `serve` makes.
+/// The data directory of a single node, inside the directory that `serve` makes.
 #[must_use]
 pub fn single_node_data_dir(dir: &Path) -> PathBuf {
     dir.join("node-1")

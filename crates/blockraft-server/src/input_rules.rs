@@ -12,7 +12,8 @@ use blockraft_input::value;
 /// Without that exception, a node whose data is under such a name would start on a new, empty directory.
 ///
 /// # Errors
-/// Those of [`value::path`]; the path exists in both spellings; a secret stands in place of the path.
+/// Those of [`value::path`]; the path exists both with and without those characters; a secret was given instead of the
+/// path.
 pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
     let typed = typed.as_ref();
     let exists = |path: &Path| path.symlink_metadata().is_ok();
@@ -66,6 +67,6 @@ pub(crate) fn denylist(text: &str) -> Result<Denylist, impl Error + Send + Sync 
     })
 }
 
-/// The last two are `# The secret` and `-----BEGIN` in base64.
+/// Strings that identify a secret. The last two are `# The secret` and `-----BEGIN` in base64.
 const SECRET_MARKS: [&str; 5] =
     ["-----BEGIN", "AGE-SECRET-KEY-", "PRIVATE KEY-----", "IyBUaGUgc2VjcmV0", "LS0tLS1CRUdJT"];

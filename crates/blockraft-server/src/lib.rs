@@ -10,8 +10,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 6. It combines the node with its default adapters and network APIs. The `blockraft` binary adds signal
-//! handling and the command line.
+//! This crate combines the node with its default adapters and network APIs. The `blockraft` binary adds signal handling
+//! and the command line.
 //!
 //! # Example
 //!

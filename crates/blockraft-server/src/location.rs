@@ -1,4 +1,4 @@
-//! Finds the data directory in the folder that a user names, or forms a lone node there.
+//! Finds the data directory in the directory that a user names, or creates a single node there.
 
 use std::iter::successors;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -35,7 +35,7 @@ pub(crate) fn find(directory: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     Ok(found)
 }
 
-/// Forms a cluster of one node in `directory`, and returns the data directory.
+/// Bootstraps a single-node cluster in `directory`, and returns the data directory.
 pub(crate) fn init_single_node(directory: &Path, address: SocketAddr) -> Result<PathBuf, anyhow::Error> {
     init::run(InitOptions { dir: directory.to_owned(), addresses: vec![free_port(address)?] })
         .with_context(|| format!("bootstrapping a single-node cluster in {}", directory.display()))?;
@@ -64,9 +64,10 @@ pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<Pat
     files
 }
 
-/// The distinct files called `name` in `dir` and the folders around it, the innermost first.
+/// The distinct files called `name` in `dir` and the directories around it, the innermost first.
 ///
-/// `dir` is the data directory, or else the named folder. A file that can't be examined counts, so that reading it fails.
+/// `dir` is the data directory, or else the named directory. A file that can't be examined counts, so that reading it
+/// fails.
 pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
     let files = successors(Some(dir.components().as_path().to_owned()), |dir| around(dir))
         .map(|directory| directory.join(name));
@@ -75,14 +76,14 @@ pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
     files
 }
 
-/// The folder in which [`find`] finds `dir` too.
+/// The parent directory of `dir`, if [`find`] would also find `dir` from there.
 pub(crate) fn around(dir: &Path) -> Option<PathBuf> {
     let dir = absolute(dir).ok()?;
     let is_inner = dir.ends_with(ON_VOLUME) || is_single_node(&dir);
     dir.parent().filter(|outer| is_inner && !DataDir::exists(outer)).map(Path::to_owned)
 }
 
-/// Whether the directory was formed for a lone node.
+/// Whether the directory was created for a single node.
 pub(crate) fn is_single_node(path: &Path) -> bool {
     path.parent()
         .is_some_and(|directory| single_node_data_dir(directory) == path && is_absent(&directory.join("node-2")))
@@ -103,7 +104,7 @@ pub(crate) fn lasting_address() -> SocketAddr {
     (0..64).map(|_| at(random_range(LASTING_PORTS))).find(|address| UdpSocket::bind(address).is_ok()).unwrap_or(at(0))
 }
 
-/// The listen address of the program's lone node.
+/// The listen address of the program's single node.
 pub(crate) const SINGLE_NODE_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4001);
 
 /// The data directory on the volume of a member that was started with a secret.

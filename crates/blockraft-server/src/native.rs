@@ -2,10 +2,7 @@
 //!
 //! The service accepts requests from a [`ClientListener`](blockraft_transport_quic::ClientListener), executes them on
 //! the node and sends the responses. It uses the node's API and the wire format, and contains no consensus logic.
-//!
-//! # Dependencies
-//!
-//! Layer 5, like `blockraft-client`, which implements the client side. The binary includes both.
+//! `blockraft-client` implements the client side.
 //!
 //! # The contract
 //!

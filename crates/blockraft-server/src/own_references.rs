@@ -81,5 +81,6 @@ pub(crate) async fn delete_those_of_removed(
     Ok(())
 }
 
-/// Twice the limit of the largest kind, which members that write at the same time can exceed slightly.
+/// The listing limit: twice the limit of the most numerous kind of reference, which concurrent writers can exceed
+/// slightly.
 const LISTED_MAX: usize = 20_000;

@@ -1,4 +1,4 @@
-//! Forced recovery after a majority of the voters is lost for ever.
+//! Forced recovery after a majority of the voters is permanently lost.
 //!
 //! The node must be stopped; its lock is held meanwhile. [`blockraft_driver::forced_recovery`] describes the written
 //! entries and the assumptions.
@@ -56,7 +56,7 @@ pub struct RecoveryOutcome {
 ///
 /// # Errors
 ///
-/// The folder holds several members, or an unfinished restore.
+/// The directory holds several members, or an unfinished restore.
 pub fn data_dir_in(dir: &Path) -> Result<PathBuf, anyhow::Error> {
     Ok(location::find(dir)?.unwrap_or_else(|| dir.to_owned()))
 }
@@ -71,12 +71,12 @@ pub fn starts_with_secret(data_dir: &Path) -> bool {
 
 /// Examines the data directory of a stopped node.
 ///
-/// A log that is damaged or has lost its tail stays unchanged, as evidence. A node that has dropped its log for a rebuild is
-/// judged by the kept files, if those are readable.
+/// A log that is damaged or has lost its tail stays unchanged, as evidence. A node that has dropped its log for a
+/// rebuild is assessed from the kept files, if those are readable.
 ///
 /// # Errors
 ///
-/// The path is no data directory, a process serves the directory, or the log or catalog can't be read.
+/// The path isn't a data directory, a process serves the directory, or the log or catalog can't be read.
 pub fn survey(path: &Path) -> Result<DataDirSurvey, anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
     let genesis = directory.identity.genesis();
@@ -141,7 +141,7 @@ fn before_rebuild<'a>(
     let open = || {
         let stopped = stopped(directory, &aside, genesis)?;
         let mut first = Vec::new();
-        // The opening reads few records.
+        // Read the whole table, because opening it reads only a few records.
         loop {
             let mut page = stopped.table.view().scan(KeyRange { first: &first, end: &[u8::MAX; 8] }, 1_024)?;
             let Some((last, _)) = page.pop() else { break };
@@ -179,7 +179,8 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
     Ok(rollback_verdict::read(&path.join(ROLLBACK_VERDICT))?.is_some())
 }
 
-/// Lets the node of a data directory go on alone, after an operator said that the nodes `lost` never come back.
+/// Lets the node of a data directory continue alone, after an operator has declared the nodes in `lost` permanently
+/// lost.
 ///
 /// The recovery is durable when the function returns, and safe to repeat. If any pins expire, it also sets the cluster
 /// setting `pin_expiry_paused`, because the node may lack renewals. A fenced node is recovered only if `lost` has the
@@ -202,7 +203,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     }
     let genesis = directory.identity.genesis();
     put_in_place(&directory)?;
-    // The kept files are recovered where they lie: without the recovery, their old term must never be served again.
+    // The kept files are recovered in place: without the recovery, their old term must never be served again.
     let earlier = before_rebuild(&directory, &genesis)?;
     let goes_back = earlier.is_some();
     let (stopped, mut opened) = if let Some((stopped, log)) = earlier {
@@ -238,7 +239,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
 ///
 /// # Errors
 ///
-/// The path is no data directory, a process serves the directory, or the file `rehearsal` can't be written.
+/// The path isn't a data directory, a process serves the directory, or the file `rehearsal` can't be written.
 pub fn mark_as_rehearsal(path: &Path) -> Result<(), anyhow::Error> {
     rehearsal::mark(&DataDir::open_as_owner(path)?)
 }
@@ -247,7 +248,7 @@ pub fn mark_as_rehearsal(path: &Path) -> Result<(), anyhow::Error> {
 ///
 /// # Errors
 ///
-/// The path is no data directory, or a process serves the directory.
+/// The path isn't a data directory, or a process serves the directory.
 #[doc(hidden)]
 pub fn is_rehearsal(path: &Path) -> Result<bool, anyhow::Error> {
     rehearsal::is_marked(&DataDir::open(path)?)
@@ -257,14 +258,14 @@ pub fn is_rehearsal(path: &Path) -> Result<bool, anyhow::Error> {
 ///
 /// # Errors
 ///
-/// The path is no data directory, a process serves the directory, or the file `fenced` can't be read.
+/// The path isn't a data directory, a process serves the directory, or the file `fenced` can't be read.
 #[doc(hidden)]
 pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
     let directory = DataDir::open(path)?;
     Ok(StoredFence::read(&directory)?.by)
 }
 
-/// Lets a stopped node take part again after a mistaken forced recovery of another node has
+/// Lets a stopped node rejoin its cluster after a mistaken forced recovery of another node has
 /// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
 ///
 /// Stop the recovered node first, and wipe its disk. **The writes that it has acknowledged are lost.** It can't fence this
@@ -272,7 +273,7 @@ pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
 ///
 /// # Errors
 ///
-/// The path is no data directory, a process serves the directory, or the file `fenced` can't be deleted.
+/// The path isn't a data directory, a process serves the directory, or the file `fenced` can't be deleted.
 pub fn lift_fence(path: &Path) -> Result<bool, anyhow::Error> {
     stored_fence::lift(&DataDir::open(path)?)
 }

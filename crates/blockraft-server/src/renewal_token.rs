@@ -1,4 +1,4 @@
-//! A token that carries a new certificate and key to a member on a machine without the authority's key.
+//! A token that carries a new certificate and key to a member on a machine without the CA key.
 //!
 //! Its holder can act as the node, also after the token's expiry, so the token is a file that only the owner can read.
 
@@ -65,7 +65,7 @@ pub enum RenewalError {
 }
 
 impl RenewalToken {
-    /// Makes a token that is accepted for `lifetime`, and tells the validity of its certificate.
+    /// Makes a token that is accepted for `lifetime`, and returns the validity of its certificate.
     ///
     /// # Errors
     /// The authority can't issue the certificate.

@@ -14,7 +14,7 @@ use crate::data_dir::DataDirError;
 use crate::error::CatalogDamage;
 use crate::file_access::is_directory;
 
-/// The cure for the damage that stopped a server; `None` for other errors.
+/// Repair advice for the damage that stopped a server; `None` for other errors.
 #[must_use]
 pub fn advice_for(error: &anyhow::Error) -> Option<&'static str> {
     if error.is::<CatalogDamage>() { Some(CATALOG) } else { error.chain().find_map(of_cause) }

@@ -1,4 +1,4 @@
-//! The keys that were reported as lost, which every node of the cluster refuses.
+//! The revoked keys, which every node of the cluster refuses.
 //!
 //! Each is a named reference of the catalog, so that all nodes learn of it through the log. A node also keeps the list in
 //! its data directory: it refuses the keys before its catalog is open.
@@ -21,12 +21,12 @@ use tracing::{info, warn};
 
 use crate::durable_file;
 
-/// The record of a lost key.
+/// The record of a revoked key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokedKeyRecord {
     /// The holder, such as `client laptop` or `node 3`; empty if only the fingerprint was known.
     pub holder: String,
-    /// When the key was reported, in seconds since 1970.
+    /// When the key was revoked, in seconds since 1970.
     pub since: u64,
 }
 
@@ -133,19 +133,19 @@ fn text_of(keys: &BTreeSet<KeyFingerprint>) -> String {
     text
 }
 
-/// The prefix of the references for lost keys.
+/// The prefix of the references for revoked keys.
 pub const LOST_KEYS: &str = Reserved::RevokedKey.prefix();
 
-/// The most lost keys of a cluster. `blockraft lost-key add` refuses more.
+/// The maximum number of revoked keys in a cluster. `blockraft lost-key add` refuses more.
 pub const LOST_KEYS_MAX: usize = 10_000;
 
 /// The first line of the file.
 const FIRST_LINE: &str = "# blockraft lost keys 1";
 
-/// How often a node looks into its catalog.
+/// How often a node checks its catalog for revoked keys.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// References in a page.
+/// The number of references per page.
 const PAGE: usize = 1_000;
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The file `rolled-back`, which marks a data directory as rolled back.
 //!
-//! At the next start, the members who know the missing state may be away. So the node writes their report down before
+//! At the next start, the members that know the missing state may be down. So the node writes their report down before
 //! its process ends, and refuses to start from then on. Only a forced recovery removes the file.
 
 use std::error::Error;

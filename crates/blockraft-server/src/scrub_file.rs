@@ -65,5 +65,5 @@ impl ScrubFile {
 
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// More than a checkpoint with full lists has.
+/// The size limit for the file: more than a checkpoint with full lists needs.
 const BYTES_MAX: u64 = 1 << 20;

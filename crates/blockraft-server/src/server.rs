@@ -72,7 +72,7 @@ impl Server {
         self.http_gateway
     }
 
-    /// The folder for native clients, if one is beside the data directory.
+    /// The credentials directory for native clients, if one is beside the data directory.
     #[must_use]
     pub fn client_dir(&self) -> Option<&Path> {
         self.client_dir.as_deref()

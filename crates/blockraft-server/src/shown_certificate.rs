@@ -1,7 +1,7 @@
 //! Keeps the certificate of a running node valid.
 //!
 //! A new certificate in the data directory is loaded while the node runs, and the node warns before the current
-//! certificate ends.
+//! certificate expires.
 
 use core::time::Duration;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use crate::data_dir::read_credentials;
 
 /// Reloads, renews and checks the certificate until the node ends.
 ///
-/// With the authority's key in the folder `renew_from`, the node renews its certificate automatically, also when the
+/// With the CA key in the directory `renew_from`, the node renews its certificate automatically, also when the
 /// authority was succeeded or its predecessor was dropped.
 pub(crate) async fn keep(
     data_dir: PathBuf,
@@ -82,7 +82,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     };
     match spawn_blocking(renewing).await {
         Ok(Ok(renewed)) => renewed.is_some(),
-        // The folder may be unavailable until a renewal is due.
+        // The directory may be unavailable until a renewal is due.
         Ok(Err(_)) if !is_needed => false,
         Ok(Err(error)) => {
             warn!(error = &error as &dyn std::error::Error, "certificate_not_renewed");
@@ -95,7 +95,8 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
 
 /// Whether the certificate seems to have been issued by a clock that was ahead.
 ///
-/// A clock that is before the beginning of the authority is wrong itself, and would replace a good certificate.
+/// If the local clock is before the start of the CA's validity, that clock is wrong, and would replace a good
+/// certificate.
 pub(crate) fn is_from_the_future(shown: &Credentials) -> bool {
     matches!(shown.check_time(), Err(CredentialsError::Early))
         && shown.authority_validity().is_ok_and(|authority| authority.from <= SystemTime::now())
@@ -134,10 +135,11 @@ fn is_same(one: &Credentials, other: &Credentials) -> bool {
 /// How often a node looks for a new certificate in its data directory.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How many days before the certificate's end a node begins a renewal. Operators have time to notice a failed renewal.
+/// How many days before the certificate's expiry a node begins a renewal. Operators have time to notice a failed
+/// renewal.
 pub(crate) const RENEWAL_DAYS: i64 = 2 * WARNING_DAYS;
 
-/// How often a node checks whether its certificate ends soon.
+/// How often a node checks whether its certificate expires soon.
 const CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
 
 /// How often a node tries a renewal, or warns, while its certificate isn't valid.

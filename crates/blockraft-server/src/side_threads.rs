@@ -10,7 +10,7 @@ use futures::future::{AbortHandle, abortable};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::spawn_blocking;
 
-/// A runtime beside that of the node. Dropping the value ends its tasks.
+/// A tokio runtime separate from the node's. Dropping the value cancels its tasks.
 #[derive(Debug)]
 pub(crate) struct SideThreads {
     runtime: Option<Runtime>,
@@ -50,7 +50,7 @@ impl SideThreads {
         &self.handle
     }
 
-    /// Ends all requests, and waits a moment until they have let go of the node.
+    /// Cancels all requests, and waits briefly until they have dropped their handles to the node.
     pub(crate) async fn stop(mut self) {
         let stop = move || self.take_runtime().map(|runtime| runtime.shutdown_timeout(STOP_TIME_MAX));
         let _ended = spawn_blocking(stop).await;

@@ -44,12 +44,14 @@ impl StoredFence {
 /// Fences a running node because of `by`, which needn't be a voter, and stores the fence.
 pub(crate) async fn raise(node: &Node, by: NodeId) {
     let fence = Arc::clone(node.removal_fence());
-    // A restored fence is up whoever reported it. The writer from the start stays in place, and any report calls it.
+    // A restored fence applies regardless of who reported it. The writer that was installed at startup is kept, and any
+    // report calls it.
     fence.restore(Some(by), |_| Ok(()));
     let _repeated_by_the_node = spawn_blocking(move || fence.report(by)).await;
 }
 
-/// Records the recovery behind the fence as undone, and deletes the fence, even a damaged one. Returns whether it existed.
+/// Records the recovery that caused the fence as undone, and deletes the fence, even a damaged one. Returns whether it
+/// existed.
 pub(crate) fn lift(directory: &DataDir) -> Result<bool, anyhow::Error> {
     let path = directory.path().join(fence_file::NAME);
     if let Ok(Some(by)) = fence_file::decode(fs::read(&path)) {

@@ -61,7 +61,7 @@ impl Supervisor {
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
         tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
-        // An unreadable file has stopped the start.
+        // The error can be ignored: an unreadable file would have stopped the start.
         let (pending, pending_addresses) = watch::channel(address_file::read(path).unwrap_or_default());
         tasks.spawn_finite(
             "own address",
@@ -104,7 +104,7 @@ impl Supervisor {
         }
     }
 
-    /// Begins to answer native clients.
+    /// Starts serving native clients.
     pub(crate) fn serve_clients(&mut self, clients: ClientListener) {
         let answerer = inquiry::responder(&self.directory, &self.assembled.node, self.pending_addresses.clone());
         self.tasks.spawn("native service", self.service.clone().run_with(clients, answerer));
@@ -117,7 +117,8 @@ impl Supervisor {
         }
     }
 
-    /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once both holds.
+    /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once the node
+    /// has stopped and the receivers are gone.
     pub(crate) async fn run(
         mut self,
         has_stopped: watch::Sender<bool>,
@@ -143,7 +144,7 @@ impl Supervisor {
         if let Some(http) = self.http.take() {
             http.stop().await;
         }
-        // After the last request, which would otherwise meet a node without a swarm.
+        // Stop the swarm after the last request, which would otherwise reach a node without a swarm.
         if let Some(swarm) = self.swarm.take() {
             swarm.stop().await;
         }
@@ -199,7 +200,7 @@ impl Supervisor {
         if ended.is_ok() {
             node.save_to_bucket(LAST_POINT_TIMEOUT).await;
         }
-        // Answers the pending requests before the node stops; from here on, clients ask other members.
+        // Respond to the pending requests before the node stops; from here on, clients ask other members.
         tokio::join!(self.service.finish(LAST_RESPONSES_TIMEOUT), node.finish(LAST_RESPONSES_TIMEOUT));
         let _late = tokio::join!(timeout(RESPONSES_ARRIVE_TIMEOUT, quic.responses_arrived()), sleep(FRAMES_LEAVE));
         match timeout(STOP_TIMEOUT, node.shutdown()).await {
@@ -210,7 +211,7 @@ impl Supervisor {
         }
     }
 
-    /// Closes the stores after their last user, and then unlocks the data directory. Stops waiting for that in time.
+    /// Closes the stores after their last user, and then unlocks the data directory. The wait has a timeout.
     async fn close_stores(self) {
         let Self { assembled: AssembledNode { node, blocks, table, .. }, service, directory, .. } = self;
         drop((node, service));
@@ -227,7 +228,7 @@ impl Supervisor {
     }
 }
 
-/// Writes the marks that `node` has seen to `path`. Never returns.
+/// Writes the high-water marks that `node` has seen to `path`. Never returns.
 async fn keep_witness(node: Node, path: PathBuf) {
     let write = |bytes: Vec<u8>| {
         let path = path.clone();
@@ -280,14 +281,14 @@ fn report(reason: StopReason) -> Result<(), ServerError> {
 /// How long a stopping node waits until the bucket has all writes.
 const LAST_POINT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a stopping node waits for the answers to pending requests.
+/// How long a stopping node waits for the responses to pending requests.
 const LAST_RESPONSES_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long answers to other nodes have to leave QUIC's buffers.
+/// The time allowed for responses to other nodes to leave QUIC's buffers.
 const FRAMES_LEAVE: Duration = Duration::from_millis(50);
 
-/// How long the last answers may take to arrive at clients. A client that died while an answer was on its way delays a
-/// stop by this time.
+/// How long the last responses may take to arrive at clients. A client that died while a response was on its way delays
+/// a stop by this time.
 const RESPONSES_ARRIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a stop may take. Acknowledged writes don't depend on a clean stop.

@@ -58,7 +58,7 @@ impl CheckedSwarm {
 }
 
 impl RunningSwarm {
-    /// Ends the swarm's tasks, and waits a moment until they have let go of the node.
+    /// Cancels the swarm's tasks, and waits briefly until they have dropped their handles to the node.
     pub(crate) async fn stop(self) {
         let Self { swarm, threads } = self;
         threads.stop().await;

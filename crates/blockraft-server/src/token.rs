@@ -1,8 +1,8 @@
 //! A token with which one new node joins a cluster.
 //!
 //! The token holds the node's identity, the cluster, and an expiry time. Its holder can act as the node, so the token
-//! is a file that only the owner can read. A token is used once: its id belongs for ever to the directory formatted
-//! with the token.
+//! is a file that only the owner can read. A token is used once: its id belongs forever to the directory formatted with
+//! the token.
 
 use core::time::Duration;
 use std::net::SocketAddr;

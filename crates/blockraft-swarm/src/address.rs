@@ -16,7 +16,7 @@ pub(crate) struct PeerAddress {
 }
 
 impl PeerAddress {
-    /// Reads `ADDRESS/p2p/ID`. The address of another or an unknown transport leaves the id alone.
+    /// Parses `ADDRESS/p2p/ID`. If the address uses an unsupported or unknown transport, only the id is kept.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let wrong =
             || format!("{text:?} is not an address with a peer id, such as /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…");
@@ -69,9 +69,9 @@ pub(crate) fn parse_list(text: &str) -> Option<Multiaddr> {
     parse_any(text).filter(is_list)
 }
 
-/// Whether the text is a sound address of a peer, but of a transport such as QUIC.
+/// Whether the text is a valid peer address, but for an unsupported transport such as QUIC.
 pub(crate) fn is_foreign(text: &str) -> bool {
-    // A host, a port and the id at least.
+    // A complete address has at least a host, a port and the id.
     let is_whole = parse_any(text).is_some_and(|address| address.iter().count() >= 3);
     is_whole && PeerAddress::parse(text).is_ok_and(|parsed| parsed.address.is_none())
 }
@@ -97,7 +97,7 @@ fn is_list(address: &Multiaddr) -> bool {
     matches!(address.iter().collect::<Vec<_>>()[..], [Protocol::Dnsaddr(_)])
 }
 
-/// The parts of an address of TCP or WebSocket.
+/// The parts of a TCP or WebSocket address.
 #[derive(Clone, Debug)]
 pub(crate) struct AddressParts {
     pub(crate) host: Protocol<'static>,
@@ -107,7 +107,7 @@ pub(crate) struct AddressParts {
 
 #[derive(Clone, Debug)]
 pub(crate) struct WebSocket {
-    /// The value of the header `SwarmHost`.
+    /// The value of the HTTP `Host` header.
     pub(crate) authority: String,
     /// `None` without TLS.
     pub(crate) tls_name: Option<ServerName<'static>>,
@@ -133,7 +133,7 @@ impl AddressParts {
             _ => return None,
         };
         let authority = if name.contains(':') { format!("[{name}]:{port}") } else { format!("{name}:{port}") };
-        // Strangers choose addresses, and must get no other text than a host's name into a request.
+        // Unknown peers choose addresses, and must not be able to inject anything but a host name into a request.
         let name = ServerName::try_from(name).ok().filter(|_| path == "/")?;
         Some(Self { websocket: Some(WebSocket { authority, tls_name: has_tls.then_some(name) }), ..plain })
     }

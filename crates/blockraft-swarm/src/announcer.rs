@@ -44,25 +44,26 @@ pub(crate) struct Announcer {
     pub(crate) has_public_dht: bool,
 }
 
-/// The keys that have left the backlog, and aren't announced yet.
+/// The keys that were taken from the backlog, and aren't announced yet.
 #[derive(Default)]
 pub(crate) struct PendingAnnouncements {
-    /// Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
+    /// These are spawned tasks, because unpolled futures would hold the read permits that the pin listing needs.
     tasks: JoinSet<AnnounceOutcome>,
     checking: Vec<BacklogKey>,
-    /// By [`track_of`], so that new roots never wait for a sweep of other keys. The rest take one new root each.
+    /// The first two queues are indexed by [`track_of`], so that new roots never wait for a sweep of other keys. Each
+    /// of the other queues takes one new root.
     pub(crate) tracks: [SweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
     keyspace: Arc<Mutex<KeyspaceMap>>,
     /// Keys that this round announced before a restart. Each is skipped once.
     earlier: HashSet<KeyspacePoint>,
-    /// Announced keys that the file of receipts lacks.
+    /// Announced keys that aren't in the receipts file yet.
     unsaved: Arc<Mutex<Vec<KeyspacePoint>>>,
 }
 
 #[derive(Default)]
 pub(crate) struct SweepQueue {
-    /// The next batch.
+    /// The checked keys, which form the next batch.
     pub(crate) checked: Vec<BacklogKey>,
     pub(crate) sweeping: Vec<BacklogKey>,
     /// How many keys of `sweeping` are left.
@@ -70,9 +71,9 @@ pub(crate) struct SweepQueue {
 }
 
 enum AnnounceOutcome {
-    /// The keys below a key; `None` if it isn't shared.
+    /// A checked key, and the keys that its block links to; `None` if the block isn't shared.
     Checked(BacklogKey, Result<Option<Vec<BacklogKey>>, ReadError>),
-    /// A track, and its keys that no peer took.
+    /// The index of the queue whose sweep finished, and its keys that no peer accepted.
     Swept(usize, HashSet<Multihash>),
 }
 
@@ -90,7 +91,7 @@ impl Announcer {
         }
     }
 
-    /// A listing that has failed goes on at the next look.
+    /// Reports or clears a failure to list the pins. A failed listing continues at the next tick.
     fn note_reading(&self, read: Result<(), ReadError>) {
         self.counters.note("reading pins", read.err().map(|error| format!("announcing: reading the pins: {error}")));
     }
@@ -130,7 +131,7 @@ impl Announcer {
         let is_hidden = self.has_public_dht && !addresses.is_empty() && !is_public;
         self.counters.note("the addresses", is_hidden.then(|| NO_PUBLIC_ADDRESS.to_owned()));
         loop {
-            // Older roots come before the blocks below others.
+            // The roots of older pins are announced before any non-root blocks.
             let lists = may_list && round.needs_old();
             if resume <= Instant::now() && !addresses.is_empty() {
                 self.start_checks(&mut work, &mut round.backlog, |rank| !lists || rank == AnnouncePriority::NewRoot);
@@ -171,14 +172,14 @@ impl Announcer {
                     self.start_sweeps(&mut work, &addresses);
                     let announced = take(&mut *work.unsaved.lock());
                     self.save(&round.position, announced, &mut saved).await;
-                    // A long look leaves time for the work.
+                    // Restarts the interval, so that a slow tick still leaves time for the announcements.
                     looks.reset();
                 }
             }
         }
     }
 
-    /// With room for the blocks below roots, and for a batch of each track.
+    /// The round's receipts file, sized for the non-root blocks plus one batch of each of the two main queues.
     fn receipts(&self, position: &RoundPosition) -> AnnounceReceipts {
         let config = &self.share.config;
         AnnounceReceipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
@@ -268,7 +269,7 @@ impl Announcer {
 }
 
 impl PendingAnnouncements {
-    /// Lets the newest roots pass a running batch, which can take minutes in a large DHT.
+    /// Lets the newest roots overtake a running batch, which can take minutes in a large DHT.
     pub(crate) fn overtake(&mut self) {
         let [new_roots, _, singles @ ..] = &mut self.tracks;
         if !new_roots.sweeping.is_empty() {
@@ -278,7 +279,7 @@ impl PendingAnnouncements {
         }
     }
 
-    /// The keys of a failure return to the backlog, so that they are checked again.
+    /// Handles the outcome of a check or sweep. Keys that failed return to the backlog, so that they are checked again.
     fn take(&mut self, outcome: AnnounceOutcome, backlog: &mut AnnounceBacklog) -> Result<(), &'static str> {
         match outcome {
             AnnounceOutcome::Checked(key, checked) => {
@@ -301,7 +302,7 @@ impl PendingAnnouncements {
                 let swept = take(&mut track.sweeping);
                 track.unswept.store(0, Ordering::Relaxed);
                 if !left.is_empty() {
-                    // It may blame peers for the outage.
+                    // Resets the keyspace map, which may have marked peers as failed because of the outage.
                     self.keyspace = Arc::default();
                     let failed = swept.into_iter().filter(|key| left.contains(&key.dag_node.multihash));
                     failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));
@@ -341,12 +342,12 @@ const LOOK_PERIOD: Duration = Duration::from_secs(1);
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(3);
 
-/// How often the age is saved while nothing else changes.
+/// How often the round's age is saved while nothing else changes.
 const SAVE_PERIOD: Duration = Duration::from_secs(600);
 
 const CHECKS_MAX: usize = 16;
 
 const OVERTAKING_MAX: usize = 8;
 
-/// The keys of a batch lie all over the key space, so each batch connects to most of the DHT.
+/// The keys of a batch are spread over the key space, so each batch connects to most of the DHT.
 const BATCH_MAX: usize = 65_536;

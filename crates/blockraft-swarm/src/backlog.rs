@@ -1,4 +1,4 @@
-//! The keys of one round of announcements, in the order of their use to readers.
+//! The keys of one round of announcements, with those most useful to readers first.
 
 use std::collections::{HashSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -7,12 +7,12 @@ use blockraft_catalog::{DagNodeId, PinId};
 
 #[derive(Debug)]
 pub(crate) struct AnnounceBacklog {
-    /// By [`AnnouncePriority`].
+    /// One queue per [`AnnouncePriority`].
     queues: [VecDeque<BacklogKey>; 4],
-    /// Hashes of the blocks below roots that this round has taken.
+    /// Hashes of the non-root blocks that this round has queued.
     taken: HashSet<u64>,
     hasher: RandomState,
-    /// How many taken blocks have [`AnnouncePriority::Other`].
+    /// How many of those blocks have [`AnnouncePriority::Other`].
     others: usize,
     budget: usize,
     pub(crate) left_out: u64,
@@ -24,9 +24,9 @@ pub(crate) struct BacklogKey {
     pub(crate) rank: AnnouncePriority,
     /// False for the root of a direct pin.
     pub(crate) has_dag: bool,
-    /// The pin that led here, if its root has [`AnnouncePriority::NewRoot`].
+    /// The pin through which the key was reached, if its root has [`AnnouncePriority::NewRoot`].
     pub(crate) new_pin: Option<PinId>,
-    /// True for a root of which only the graph is left after a restart.
+    /// True for a root that was announced before a restart, so that only its DAG is left to announce.
     pub(crate) is_announced: bool,
 }
 
@@ -35,13 +35,14 @@ pub(crate) enum AnnouncePriority {
     /// The root of a pin that is younger than the round.
     NewRoot,
     OldRoot,
-    /// A file or a folder.
+    /// A file or a directory.
     Entry,
     Other,
 }
 
 impl AnnounceBacklog {
-    /// `budget` limits the blocks below roots. Other blocks leave half to the files and folders of later pins.
+    /// `budget` limits the number of non-root blocks. Blocks that are neither files nor directories may use only half
+    /// of it, which leaves the rest for the files and directories of later pins.
     pub(crate) fn new(budget: usize) -> Self {
         let (queues, taken, hasher) = Default::default();
         Self { queues, taken, hasher, others: 0, budget, left_out: 0 }
@@ -67,7 +68,7 @@ impl AnnounceBacklog {
         self.taken.len() < self.budget && (rank != AnnouncePriority::Other || self.others < self.budget / 2)
     }
 
-    /// The first key of the ranks that are wanted.
+    /// Removes and returns the first key whose priority `is_wanted` accepts.
     pub(crate) fn pop(&mut self, is_wanted: impl Fn(AnnouncePriority) -> bool) -> Option<BacklogKey> {
         self.queues.iter_mut().find(|queue| queue.front().is_some_and(|key| is_wanted(key.rank)))?.pop_front()
     }

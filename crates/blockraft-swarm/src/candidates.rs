@@ -1,4 +1,4 @@
-//! Whom all fetches of a node may ask.
+//! The peers, gateways and routers that every fetch of a node may ask.
 
 use std::sync::Arc;
 
@@ -21,12 +21,14 @@ pub(crate) struct SupplierCandidates {
     pub(crate) asks_connected: bool,
 }
 
-/// A way to find providers. Each has places of its own, so that a silent one delays no other.
+/// A source of providers: the DHT or a router. Each has its own concurrency limits, so that an unresponsive one delays
+/// no other.
 #[derive(Debug)]
 pub(crate) struct ProviderFinder {
     /// `None` for the DHT.
     pub(crate) router: Option<Arc<DelegatedRouter>>,
-    /// Places for look-ups, which fetches that find nothing can't take.
+    /// Permits reserved for the first lookups of fetches, so that fetches that keep finding nothing can't take them
+    /// all.
     pub(crate) first_lookups: Arc<Semaphore>,
     pub(crate) later_lookups: Arc<Semaphore>,
 }

@@ -1,4 +1,4 @@
-//! What the parts of a swarm report.
+//! The counters and problems that the parts of a swarm report.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use tracing::warn;
 #[derive(Debug, Default)]
 pub(crate) struct SwarmCounters {
     status: Mutex<SwarmStatus>,
-    /// By their subject: a part of the swarm, a configured peer or a published key.
+    /// The current problems, keyed by their subject: a part of the swarm, a configured peer or a published key.
     problems: Mutex<BTreeMap<String, String>>,
 }
 
@@ -18,7 +18,7 @@ impl SwarmCounters {
         change(&mut self.status.lock());
     }
 
-    /// Sets or clears the trouble of a subject.
+    /// Sets or clears the problem of a subject.
     pub(crate) fn note(&self, subject: &str, problem: Option<String>) {
         let mut problems = self.problems.lock();
         match problem {

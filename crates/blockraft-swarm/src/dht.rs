@@ -36,7 +36,7 @@ use crate::dht::space::{DhtContact, REPLICAS};
 use crate::host::SwarmHost;
 use crate::providers::Provider;
 
-/// No peer of the DHT has answered.
+/// No DHT peer has responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NoDhtResponse;
 
@@ -78,7 +78,7 @@ impl SwarmHost {
         self.exchange.peer(peer).ok_or_else(|| failure.unwrap_or_else(|| "closed the connection".to_owned()))
     }
 
-    /// Offers a record to the closest peers. Their answers prove nothing: some silently keep a better record.
+    /// Offers a record to the closest peers. Their responses prove nothing: some silently keep a better record.
     pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
         let Some(closest) = self.look_up(DhtMessage::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
         let request =
@@ -108,8 +108,9 @@ impl SwarmHost {
         if has_response { Ok(records) } else { Err(NoDhtResponse) }
     }
 
-    /// Fills the table, and stays connected to the peers closest to this node. Readers ask those for the address that a
-    /// record lacks after its server's restart. Peers that the operator has named lead into the DHT too.
+    /// Fills the routing table, and stays connected to the peers closest to this node. Readers ask those peers for this
+    /// node's address when a restarted server has lost it from a provider record. Peers that the operator has
+    /// configured also serve as entry points to the DHT.
     pub(crate) async fn stay_known(self) {
         let mut pause = REFRESH_PAUSE_MIN;
         loop {
@@ -122,7 +123,8 @@ impl SwarmHost {
         }
     }
 
-    /// Parts of a look-up's answers. A task runs the look-up until the stream is dropped, so a busy reader makes no peer late.
+    /// Streams selected parts of a lookup's responses. A separate task runs the lookup until the stream is dropped, so
+    /// that a slow consumer doesn't make peers look late.
     fn responses<T: Send + 'static>(
         &self,
         request: DhtMessage,
@@ -142,12 +144,12 @@ impl SwarmHost {
 /// The quorum of the IPNS specification.
 const RECORDS_MAX: usize = 16;
 
-/// More than a look-up among honest peers has answers.
+/// The most responses buffered for a consumer. A lookup among honest peers has fewer.
 const UNREAD_MAX: usize = 128;
 
 const REFRESH_PAUSE_MIN: Duration = Duration::from_millis(500);
 
-/// In a DHT with fewer than [`REPLICAS`] live peers.
+/// The pause between refreshes in a DHT with fewer than [`REPLICAS`] live peers.
 const REFRESH_PAUSE_SMALL: Duration = Duration::from_secs(10);
 
 const REFRESH_PAUSE_LARGE: Duration = Duration::from_secs(120);

@@ -6,7 +6,7 @@ use std::io;
 use libp2p::TransportError;
 use libp2p::swarm::DialError;
 
-/// Of the failures at several addresses, the greatest tells most.
+/// Why a dial failed. If several addresses fail, the greatest variant is the most informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DialFailure {
     Unsupported,

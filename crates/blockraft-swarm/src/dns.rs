@@ -1,4 +1,4 @@
-//! The names in multiaddresses, and TXT records.
+//! Resolves the host names in multiaddresses, and reads TXT records.
 
 use core::task::{Poll, ready};
 use std::collections::{HashSet, VecDeque};
@@ -45,7 +45,7 @@ impl DnsResolver {
             .map(Self)
     }
 
-    /// The texts that begin with `prefix`, without the prefix, with the end of the TTL.
+    /// The TXT records that begin with `prefix`, without the prefix, and the time at which their TTL expires.
     pub(crate) async fn texts(&self, name: &str, prefix: &str) -> Result<(Vec<String>, Instant), NetError> {
         let found = self.0.txt_lookup(name).await?;
         let texts = found.answers().iter().filter_map(|record| match &record.data {
@@ -61,7 +61,7 @@ impl DnsResolver {
         self.0.clear_lookup_cache(name, RecordType::TXT);
     }
 
-    /// The IP addresses behind a multiaddress, as the answers arrive.
+    /// The IP addresses behind a multiaddress, as the DNS responses arrive.
     pub(crate) fn routes(&self, address: &Multiaddr) -> BoxStream<'_, Result<(IpAddr, AddressParts), DialFailure>> {
         let found = self.entries(address).take(ENTRIES_MAX).map(move |(_, address)| async move {
             let Some(route) = AddressParts::of(&address) else { return vec![Err(DialFailure::Unsupported)] };
@@ -71,7 +71,8 @@ impl DnsResolver {
         found.buffer_unordered(LOOKUPS_MAX).flat_map(stream::iter).boxed()
     }
 
-    /// The peers that can be dialled under `/dnsaddr/HOST`, as the answers arrive. Each has the list as its address.
+    /// The peers that can be dialled under `/dnsaddr/HOST`, as the DNS responses arrive. Each has the list as its
+    /// address.
     pub(crate) fn peers(&self, list: Multiaddr) -> BoxStream<'_, PeerAddress> {
         let mut seen = HashSet::new();
         let peers = self.entries(&list).filter_map(move |(peer, address)| {
@@ -127,11 +128,11 @@ impl DnsResolver {
 /// The address is empty if its transport isn't supported.
 type DnsaddrEntry = (Option<PeerId>, Multiaddr);
 
-/// The lists that are read for one address, and its hosts that are looked up at once.
+/// The most lists that are read for one address, and the most of its hosts that are looked up at once.
 const LOOKUPS_MAX: usize = 16;
 
-/// The entries of one peer.
+/// The most entries that are used for one peer.
 const ENTRIES_MAX: usize = 64;
 
-/// The peers of one list.
+/// The most peers that are used from one list.
 const PEERS_MAX: usize = 16;

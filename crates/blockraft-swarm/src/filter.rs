@@ -1,4 +1,4 @@
-//! The addresses that may be dialled. Strangers choose origins and the addresses in the DHT.
+//! Decides which addresses may be dialled. Origins and the addresses in the DHT come from untrusted parties.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -71,7 +71,7 @@ const SPECIAL_V4: [Ipv4Net; 14] = [
     v4(224, 0, 0, 3),
 ];
 
-/// Loopback, local, multicast and NAT64 addresses lie outside.
+/// Loopback, local, multicast and NAT64 addresses are outside this range.
 const GLOBAL_V6: Ipv6Net = v6(0x2000, 0, 3);
 
 /// Teredo and other protocols, 6to4, and two ranges for documentation. The tunnels can lead to private IPv4 addresses.

@@ -33,7 +33,7 @@ use crate::read_ahead::{CarDownload, ReadAhead};
 use crate::tasks::SwarmTasks;
 use crate::web::{NamedBy, SILENT, WebClient, name_of, reason, refusal};
 
-/// What the gateways of all fetches share.
+/// The state that the gateway suppliers of all fetches share.
 #[derive(Debug)]
 pub(crate) struct GatewayPool {
     web: Arc<WebClient>,
@@ -42,9 +42,9 @@ pub(crate) struct GatewayPool {
     receive_budget: Arc<ReceiveBudget>,
     budget: Arc<Semaphore>,
     tasks: SwarmTasks,
-    /// The places of each named gateway, and of each stranger by scheme, host and port.
+    /// The request slots of each configured gateway, and of each unknown server by scheme, host and port.
     servers: Mutex<HashMap<String, Weak<GatewaySlots>>>,
-    /// The places of all strangers together.
+    /// The request slots of all unknown servers together.
     unknown_servers: GatewaySlots,
 }
 
@@ -55,10 +55,10 @@ pub(crate) struct GatewaySupplier {
     url: Url,
     named_by: NamedBy,
     server: Arc<GatewaySlots>,
-    /// This fetch's places, so that blocks which the gateway searches in vain hold up no other fetch.
+    /// This fetch's request slots, so that blocks which the gateway can't find delay no other fetch.
     own: GatewaySlots,
     liveness: SenderLiveness,
-    /// The last failure, which ends the wants that wait for a place.
+    /// The last failure, which also fails the wants that are waiting for a slot.
     failure: watch::Sender<String>,
     ahead: Arc<ReadAhead>,
     end: CancellationToken,
@@ -66,19 +66,19 @@ pub(crate) struct GatewaySupplier {
 
 #[derive(Debug)]
 struct GatewaySlots {
-    /// For the first requests of fetches. A gateway may search long for a block that nobody has.
+    /// The slots for the first requests of fetches. A gateway may search long for a block that nobody has.
     searches: SlotPool,
-    /// For the requests of fetches that the gateway has served.
+    /// The slots for the requests of fetches that have already received a block from the gateway.
     requests: SlotPool,
-    /// For CAR files. Nobody waits for these.
+    /// The slots for CAR downloads. If none is free, the download is skipped.
     files: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
 struct SlotPool {
     slots: Semaphore,
-    /// A request to a stranger needs its server's pass, or one of the passes of all strangers. So a few silent servers
-    /// can't take all places.
+    /// A request to an unknown server needs a pass too: either that server's single pass, or one from the pool of all
+    /// unknown servers. So a few unresponsive servers can't take all slots.
     passes: Semaphore,
 }
 
@@ -143,7 +143,8 @@ impl GatewaySupplier {
         self.ahead.get(cid, |file| self.begin(file), self.ask_alone(cid, wanted).boxed()).await
     }
 
-    /// Takes places from the narrowest to the widest, so that a request which waits holds no place that more others need.
+    /// Acquires the slots of the fetch, the server and all unknown servers, in that order, so that a waiting request
+    /// holds no slot that is shared more widely.
     pub(crate) async fn admit(&self, wanted: WantType) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
         let [own, server, unknown_servers] = [&self.own, &*self.server, &self.all.unknown_servers]
             .map(|slots| if wanted == WantType::Block { &slots.requests } else { &slots.searches });
@@ -196,7 +197,7 @@ impl GatewaySupplier {
         Ok(Some(ReceivedBlock { block, permit: Some(Arc::new(budget)) }))
     }
 
-    /// Begins to read a CAR file, if places are free.
+    /// Begins to read a CAR file, if slots are free.
     fn begin(&self, file: Arc<CarDownload>) -> bool {
         let unknown_servers = (self.named_by == NamedBy::Untrusted).then_some(&self.all.unknown_servers);
         let slots = [&self.own, &*self.server].into_iter().chain(unknown_servers);
@@ -253,7 +254,7 @@ const CAR: &str = "application/vnd.ipld.car; version=1; order=dfs; dups=n";
 
 const TOO_LONG: &str = "sent more than block_bytes_max";
 
-/// The time until an answer begins.
+/// How long to wait for a response to begin.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 const OF_FETCH: GatewayLimits = GatewayLimits { requests: 8, passes: 0, files: 8 };

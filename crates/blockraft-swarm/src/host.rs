@@ -40,9 +40,9 @@ use crate::tasks::SwarmTasks;
 pub(crate) struct SwarmHost {
     pub(crate) id: PeerId,
     pub(crate) exchange: Arc<BitswapExchange>,
-    /// Places for look-ups of addresses.
+    /// Limits the concurrent lookups of peer addresses.
     pub(crate) peer_lookups: Arc<Semaphore>,
-    /// Places for requests to the DHT for which nobody waits.
+    /// Limits the DHT requests that continue although nobody waits for them.
     pub(crate) unawaited: Arc<Semaphore>,
     pub(crate) table: Arc<Mutex<RoutingTable>>,
     /// `None` without a DHT.
@@ -87,7 +87,7 @@ pub(crate) struct Behaviours {
 }
 
 impl SwarmHost {
-    /// Runs `act` in the task; `None` after the swarm's end.
+    /// Runs `act` in the task; `None` once the swarm has stopped.
     pub(crate) async fn with<T: Send + 'static>(
         &self,
         act: impl FnOnce(&mut HostDriver) -> T + Send + 'static,
@@ -156,7 +156,7 @@ impl HostDriver {
         (driver, SwarmHost { id, exchange, peer_lookups, unawaited, table, streams, tasks, commands: sender })
     }
 
-    /// Opens the listening sockets, and waits until each has told an address.
+    /// Opens the listening sockets, and waits until each has reported an address.
     pub(crate) async fn listen(&mut self) -> Result<(), String> {
         for address in self.plan.listen.clone() {
             let failed = |error: &dyn core::fmt::Display| format!("swarm_listen: listening at {address}: {error}");
@@ -251,7 +251,7 @@ impl HostDriver {
         }
     }
 
-    /// A connection ends all dials of its peer, and a failure only its own.
+    /// A new connection completes all pending dials of its peer, but a failure completes only its own dial.
     fn dialled(&mut self, peer: PeerId, id: ConnectionId, result: &Result<(), String>) {
         let dials = self.dials.entry(peer).or_default();
         let ended = dials.extract_if(.., |dial| result.is_ok() || dial.id == id);
@@ -291,8 +291,8 @@ impl HostDriver {
     }
 }
 
-/// The dialled peers that make way for new dials, the longest idle first. A peer's stream of wants keeps its connection
-/// open, so the servers that a sweep has met would take all places.
+/// The dialled peers to disconnect so that new dials are possible, the longest idle first. A peer's stream of wants
+/// keeps its connection open, so otherwise the servers that a sweep has contacted would take all connection slots.
 pub(crate) fn dialled_surplus(peers: &[Arc<BitswapPeer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
     let mut dialled: Vec<_> = peers.iter().filter(|peer| !peer.is_inbound).collect();
     let Some(excess) = dialled.len().checked_sub(DIALLED_KEPT_MAX) else { return Vec::new() };
@@ -311,7 +311,8 @@ fn limits() -> connection_limits::ConnectionLimits {
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 
-/// For connections that neither Bitswap nor the DHT keeps: a sweep of the public DHT meets thousands of peers.
+/// The idle timeout for connections that neither Bitswap nor the DHT keeps open. It is short, because a sweep of the
+/// public DHT contacts thousands of peers.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Well below the limit of outgoing connections.
@@ -324,14 +325,15 @@ const MAINTENANCE_PERIOD: Duration = Duration::from_millis(500);
 /// Streams beyond this number wait in the muxer.
 const NEGOTIATIONS_MAX: usize = 128;
 
-/// With fewer peers and dials, the dials of fetches pass the limits, which the DHT may have used up.
+/// While there are fewer peers and dials than this, the dials of fetches bypass the connection limits, which the DHT
+/// may have used up.
 const BYPASS_BELOW: usize = 2_048;
 
 const PEER_LOOKUPS_MAX: usize = 32;
 
 const COMMANDS_MAX: usize = 256;
 
-/// Dials of one peer at once. All may succeed, and a further connection would be refused.
+/// The most concurrent dials of one peer. All may succeed, and a further connection would be refused.
 const DIALS_MAX: usize = 3;
 
 const UNAWAITED_MAX: usize = 1_024;

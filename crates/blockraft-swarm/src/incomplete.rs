@@ -8,7 +8,7 @@ use blockraft_catalog::PinId;
 #[derive(Debug, Default)]
 pub(crate) struct IncompletePins {
     pins: BTreeSet<PinId>,
-    /// Where the next look goes on; `None` for the oldest pin.
+    /// The pin after which the next check continues; `None` to start at the oldest pin.
     after: Option<PinId>,
 }
 
@@ -29,7 +29,8 @@ impl IncompletePins {
         self.pins.iter().copied()
     }
 
-    /// The pins to read at this look. The newest are read each time, so that failed pins delay none; the others take turns.
+    /// The pins to read in this check. The newest are read each time, so that failed pins don't delay them. The others
+    /// are read round-robin.
     pub(crate) fn next_look(&mut self) -> Vec<PinId> {
         let Some(&first_new) = self.pins.iter().rev().take(NEWEST).min() else { return Vec::new() };
         let rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();
@@ -41,11 +42,11 @@ impl IncompletePins {
     }
 }
 
-/// An id has 16 bytes.
+/// The most pins that are tracked. Each id takes 16 bytes.
 const PINS_MAX: usize = 1_000_000;
 
-/// Each costs a read.
+/// The most pins per check. Each costs a read.
 const LOOK_MAX: usize = 2_048;
 
-/// As many as a node fetches at once.
+/// The number of newest pins that every check reads: as many as a node fetches at once.
 const NEWEST: usize = 512;

@@ -21,7 +21,7 @@
 //! The swarm hashes and encrypts on the runtime that calls `open`. Use a separate runtime from the node's, so that
 //! traffic from unknown peers can't delay Raft heartbeats.
 //!
-//! Layer 5, built on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
+//! The crate is built on `blockraft-node`. No other library of the workspace depends on this crate, or on libp2p.
 //!
 //! # How it works
 //!

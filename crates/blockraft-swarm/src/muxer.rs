@@ -1,4 +1,4 @@
-//! Yamux as a muxer of libp2p, with a bound on the windows of a connection.
+//! Yamux as a libp2p muxer, with a limit on the total receive window of a connection.
 //!
 //! A hostile connection can make Yamux buffer 80 MiB beyond the limits on messages: 256 streams of 256 KiB, and the
 //! windows' growth.
@@ -97,8 +97,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for YamuxMuxer<C> {
     }
 }
 
-/// One more stream ends the connection. Kubo opens a stream for each answer, so the limit exceeds the blocks asked of a
-/// peer at once, with the 32 streams of the DHT.
+/// The most streams per connection; one more closes the connection. Kubo opens a stream for each response, so the limit
+/// exceeds the blocks requested from a peer at once, plus the DHT's 32 streams.
 const STREAMS_MAX: usize = 256;
 
 /// How much the windows of all streams together may grow beyond their first 256 KiB.

@@ -52,7 +52,7 @@ impl PeerCacheFile {
         lines.filter(|_| is_own).filter_map(|line| PeerAddress::parse(line).ok()).take(REMEMBERED_MAX).collect()
     }
 
-    /// Records the answering peers of the DHT.
+    /// Keeps saving the responsive DHT peers to the file.
     pub(crate) async fn keep(self, host: SwarmHost) {
         let mut pause = FIRST_RECORD_AFTER;
         loop {

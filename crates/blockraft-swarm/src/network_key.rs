@@ -1,4 +1,4 @@
-//! The key of a closed network, from a file in the format of Kubo's `swarm.key`.
+//! The key of a private network, from a file in the format of Kubo's `swarm.key`.
 //!
 //! The key is encoded as `/base16/`, `/base64/` or `/bin/`, and read only at startup. A node refuses to start if the
 //! file is missing or malformed.

@@ -1,4 +1,4 @@
-//! The assembly of a swarm.
+//! Builds a swarm from its settings.
 
 use std::sync::Arc;
 
@@ -110,7 +110,7 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
         let announcer = Announcer { host: host.clone(), share, counters, network, has_public_dht };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
-    // The same list may stand in the settings of all members.
+    // Skips this node's own id, so that all members can use the same list.
     let peers: Vec<_> = plan.peers.iter().filter(|named| named.peer != host.id).cloned().collect();
     for named in &peers {
         tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));

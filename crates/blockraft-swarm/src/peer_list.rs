@@ -24,7 +24,7 @@ pub(crate) struct PeerList {
 }
 
 impl PeerList {
-    /// Connects to the peer that answers first.
+    /// Connects to the peer that responds first.
     pub(crate) async fn connect(self, host: SwarmHost) -> Result<PeerId, String> {
         let dials =
             self.dns.peers(self.address.clone()).map(|listed| host.dial(listed.peer, Vec::from_iter(listed.address)));

@@ -23,7 +23,7 @@ pub(crate) struct SwarmPlan {
     pub(crate) bootstrap_lists: Vec<Multiaddr>,
     /// The items of other transports, with their setting.
     pub(crate) skipped: Vec<(&'static str, String)>,
-    /// `None` in the open network.
+    /// `None` in the public network.
     pub(crate) key: Option<NetworkKey>,
     /// `None` without a DHT.
     pub(crate) dht: Option<StreamProtocol>,
@@ -75,7 +75,7 @@ impl SwarmPlan {
         self.key.is_none() && self.dht.as_ref().is_some_and(|dht| dht.as_ref() == PUBLIC_DHT)
     }
 
-    /// The settings that tell one DHT from another, on one line.
+    /// The settings that distinguish one DHT from another, on one line.
     pub(crate) fn network(&self) -> String {
         let mut words: Vec<_> = self.dht.iter().map(ToString::to_string).collect();
         words.extend(self.bootstrap.iter().map(ToString::to_string));

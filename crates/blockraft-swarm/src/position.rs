@@ -21,16 +21,17 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RoundPosition {
-    /// All that the records depend on, apart from the pins.
+    /// Everything that the provider records depend on, apart from the pins.
     pub(crate) terms: String,
-    /// Tells the receipts of this round from those of others.
+    /// Distinguishes the receipts of this round from those of others.
     pub(crate) salt: u64,
     /// The wall clock, since 1970.
     pub(crate) clock: Duration,
     /// The round's age at that time.
     pub(crate) age: Duration,
     pub(crate) stage: RoundStage,
-    /// The newest pins that were looked at, sorted. The position holds up to the last of them that the catalog has.
+    /// The newest pins that the round has seen, sorted. The position is valid up to the last of them that the catalog
+    /// still has.
     pub(crate) landmarks: Vec<PinFingerprint>,
     /// The pins that are exempt from `stage`, sorted. With [`WAITING_MAX`] of them, all later pins are too.
     pub(crate) waiting: Vec<PinId>,
@@ -47,7 +48,7 @@ pub(crate) enum RoundStage {
     Done,
 }
 
-/// Tells a pin from another with its id, in a catalog that was restored or replaced.
+/// Distinguishes a pin from another pin with the same id in a catalog that was restored or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PinFingerprint {
     pub(crate) id: PinId,
@@ -56,7 +57,8 @@ pub(crate) struct PinFingerprint {
 }
 
 impl RoundPosition {
-    /// The position at the time `clock`. A damaged file, other terms and a clock that went back leave none.
+    /// Reads the saved position as of the time `clock`. Returns `None` if the file is damaged, the terms differ, the
+    /// clock went back, or the round is over.
     pub(crate) fn read(path: &Path, terms: &str, clock: Duration) -> Option<Self> {
         let saved: Self = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
         let age = saved.age.checked_add(clock.checked_sub(saved.clock)?)?;
@@ -70,7 +72,8 @@ impl RoundPosition {
         fs::rename(draft, path)
     }
 
-    /// Either clock may have stood still, so the one that has moved more counts.
+    /// Advances the round's age. The monotonic clock or the wall clock may have stood still, so the one that has moved
+    /// more counts.
     pub(crate) fn grow_older(&mut self, elapsed: Duration, clock: Duration) {
         self.age = self.age.saturating_add(elapsed.max(clock.saturating_sub(self.clock)));
         self.clock = clock;
@@ -90,7 +93,7 @@ impl RoundPosition {
         }
     }
 
-    /// The newest pin of which the position tells.
+    /// The newest pin that the position covers.
     pub(crate) fn newest(&self) -> Option<PinId> {
         let last = self.landmarks.last()?.id;
         Some(self.waiting.get(WAITING_MAX - 1).map_or(last, |cut| last.min(*cut)))
@@ -107,12 +110,12 @@ pub(crate) fn wall_clock() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// In the swarm's folder.
+/// The name of the position's file in the swarm's directory.
 pub(crate) const FILE: &str = "announced";
 
 pub(crate) const WAITING_MAX: usize = 1_024;
 
 const FINGERPRINTS_MAX: usize = 16;
 
-/// Records last 48 hours, so each key is renewed in time from any place in a round.
+/// Records last 48 hours, so each key is renewed in time, wherever in a round it is announced.
 const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);

@@ -69,7 +69,7 @@ impl ProviderSelection {
 
 const DIALABLE_MAX: usize = 32;
 
-/// Each costs a lookup of its addresses.
+/// The most providers without a usable address. Each costs a lookup of its addresses.
 const OTHERS_MAX: usize = 16;
 
 const URLS_MAX: usize = 4;

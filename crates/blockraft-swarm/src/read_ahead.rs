@@ -1,8 +1,8 @@
 //! The blocks that one fetch gets from the CAR files of one gateway.
 //!
-//! When the fetch wants a child of a block that came alone, the CAR file of that block begins. A section counts only if a
-//! verified block links to it, and leaves only for a want. No want depends on a file: if the file stalls or ends, the caller
-//! asks for the block alone.
+//! When the fetch wants a child of a block that was fetched on its own, the download of that block's CAR file begins. A
+//! block in the file is accepted only if a verified block links to it, and is passed on only when the fetch wants it.
+//! No want depends on a file: if the file stalls or ends, the caller requests the single block.
 //!
 //! CAR files save a round trip per block. A fetch goes back to single blocks if a file is refused, is corrupt, stalls
 //! for two seconds or has a block over 1 MiB, or if the files have mostly contained blocks that the node already has.
@@ -30,12 +30,13 @@ pub(crate) struct ReadAhead {
     /// The file of each linked block that the fetch has yet to get.
     expected: Mutex<HashMap<BlockFingerprint, Arc<CarDownload>>>,
     keys: RandomState,
-    /// The bytes that files may still bring in vain, as they do for stored blocks and those of other sources.
+    /// How many more unneeded bytes the files may deliver, such as blocks that are already stored or that came from
+    /// other sources.
     credit: AtomicI64,
     budget: Arc<Semaphore>,
 }
 
-/// A secret hash of a multihash, at a fraction of the size.
+/// A keyed hash of a multihash, which is much smaller than the multihash.
 type BlockFingerprint = u64;
 
 #[derive(Debug)]
@@ -91,7 +92,7 @@ impl ReadAhead {
         received
     }
 
-    /// Reads a file until its end or first fault, and keeps its blocks while the fetch takes some.
+    /// Reads a file until its end or first error, and keeps its blocks as long as the fetch keeps taking some.
     pub(crate) async fn read(&self, file: &Arc<CarDownload>, body: impl Stream<Item = Bytes> + Unpin) {
         let mut blocks = 0;
         self.decode(file, body, &mut blocks).await;
@@ -158,7 +159,7 @@ impl ReadAhead {
         ReceivedBlock { block, permit: budget.ok().map(Arc::new) }
     }
 
-    /// A wanted block pays for itself, and for half as much in vain.
+    /// Adds a wanted block to the credit: its own size, plus half as much for unneeded bytes.
     fn credited(&self, received: ReceivedBlock) -> ReceivedBlock {
         self.credit.fetch_add(weight(&received.block) as i64 * 3 / 2, Ordering::Relaxed);
         received
@@ -170,7 +171,7 @@ impl ReadAhead {
 }
 
 impl CarDownload {
-    /// Takes an early block, or leaves a want.
+    /// Returns the block if it arrived early, and otherwise registers a want for it.
     fn want(
         &self,
         key: BlockFingerprint,
@@ -192,7 +193,7 @@ impl CarDownload {
         Some(block)
     }
 
-    /// Whether the block is early, and stays here.
+    /// Passes a block to its want, or buffers it if there is none yet. Returns whether it was buffered.
     fn deliver(&self, key: BlockFingerprint, received: ReceivedBlock) -> bool {
         let mut state = self.state.lock();
         if let Some(want) = state.wants.remove(&key) {
@@ -216,7 +217,7 @@ impl CarDownload {
             let stall_timeout = if state.early_bytes < EARLY_BYTES_MAX { STALL_TIMEOUT } else { LOOK_PERIOD };
             state.moved.is_some_and(|moved| moved.elapsed() < stall_timeout)
         };
-        // The wants that make room may be just behind this one.
+        // Waits at least once, because the wants that drain the buffer may follow right after this one.
         let mut waits = self.state.lock().moved.is_some();
         while waits {
             sleep(LOOK_PERIOD).await;
@@ -233,7 +234,7 @@ impl CarDownload {
     }
 }
 
-/// About the bytes of a block in a file, and in memory.
+/// The approximate size of a block, in a file and in memory.
 fn weight(block: &Block) -> usize {
     block.bytes().len() + 128
 }
@@ -243,12 +244,12 @@ const BLOCK_BYTES_MAX: usize = 1 << 20;
 
 const EARLY_BYTES_MAX: usize = 1 << 20;
 
-/// The bytes of one file outside of expected blocks. The root and an incomplete block are among them.
+/// The most bytes of one file that may be outside expected blocks. These include the root and an incomplete block.
 const IN_VAIN_BYTES_MAX: usize = 2 << 20;
 
 const FIRST_CREDIT: i64 = 4 << 20;
 
-/// The files without any block that use up the first credit. Some gateways serve no CAR files.
+/// This many files without any block use up the initial credit. Some gateways serve no CAR files.
 const FAILURES_MAX: i64 = 4;
 
 const EXPECTED_MAX: usize = 50_000;

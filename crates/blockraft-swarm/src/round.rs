@@ -18,9 +18,9 @@ pub(crate) struct AnnounceRound {
     pub(crate) position: RoundPosition,
     /// The stage that was reached before a restart.
     resumed: RoundStage,
-    /// Where the listing of the older pins goes on; `None` after the end.
+    /// Where the listing of the older pins continues; `None` after the end.
     listing: Option<Option<Multihash>>,
-    /// About the shared roots that the listing has yet to reach.
+    /// The approximate number of shared roots that the listing has yet to reach.
     pub(crate) unlisted: u64,
     /// The newest pin that the listing takes.
     newest_old: Option<PinId>,
@@ -30,7 +30,7 @@ pub(crate) struct AnnounceRound {
 }
 
 impl AnnounceRound {
-    /// Goes on at a saved position if it fits the catalog, and counts the shared pins.
+    /// Resumes at a saved position if it matches the catalog, and counts the shared pins.
     pub(crate) async fn begin(
         share: SharePolicy,
         terms: String,
@@ -77,7 +77,7 @@ impl AnnounceRound {
         self.listing.is_some() && self.backlog.queue(AnnouncePriority::OldRoot).is_empty()
     }
 
-    /// Takes a page of the older pins.
+    /// Adds the next page of older pins to the round.
     pub(crate) async fn list_old(&mut self) -> Result<(), ReadError> {
         let Some(after) = self.listing else { return Ok(()) };
         let page = self.share.node.pin_set().list(after, Consistency::Local).await?.value;

@@ -23,13 +23,13 @@ use crate::providers::Provider;
 use crate::web::{NamedBy, SILENT, WebClient, has_media, name_of, reason, refusal};
 use crate::web_address::http_url;
 
-/// A server of `swarm_routers`. It shares no places with others, and callers ask all routers side by side.
+/// A server in `swarm_routers`. It has its own concurrency limits, and callers ask all routers concurrently.
 #[derive(Debug)]
 pub(crate) struct DelegatedRouter {
     web: Arc<WebClient>,
     url: Url,
     lookups: Semaphore,
-    /// Places for IPNS records, which look-ups of unknown blocks can't take.
+    /// Separate permits for IPNS requests, so that lookups of unknown blocks can't take them all.
     names: Semaphore,
 }
 
@@ -65,7 +65,7 @@ impl DelegatedRouter {
     /// The bytes of an IPNS record, unverified.
     pub(crate) async fn get_record(&self, name: PeerId) -> Result<Option<Vec<u8>>, String> {
         let mut response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
-        // Without a record, newer servers answer with status 200 and a text.
+        // Without a record, newer servers respond with status 200 and a text.
         let keeps_none = response.response.status() == StatusCode::NOT_IMPLEMENTED;
         if keeps_none || !(response.is_found()? && has_media(&response.response, IPNS)) {
             return Ok(None);
@@ -224,14 +224,14 @@ const IPNS: &str = "application/vnd.ipfs.ipns-record";
 
 const NO_LIST: &str = "sent an invalid /routing/v1 response: check swarm_routers";
 
-/// A router may walk a DHT before it answers.
+/// A router may walk a DHT before it responds.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 
 const REQUESTS_MAX: usize = 64;
 
 const LIST_BYTES_MAX: usize = 1 << 20;
 
-/// As the IPNS specification has it.
+/// The record size limit of the IPNS specification.
 const IPNS_BYTES_MAX: usize = 10 << 10;
 
 /// The time to decode base 58 grows with the square of the length.

@@ -1,4 +1,4 @@
-//! The seam's methods on a running swarm.
+//! Implements the `Swarm` trait for a running swarm.
 
 use core::sync::atomic::Ordering;
 use std::sync::Arc;
@@ -129,7 +129,7 @@ impl Swarm for Libp2pSwarm {
     }
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
-        // Connections to routers belong to the runtime of the caller.
+        // Runs as a task of the swarm, or the connections to routers would belong to the caller's runtime.
         let publisher = self.publisher.clone();
         let key = key.to_owned();
         let reference = reference.to_owned();
@@ -156,7 +156,7 @@ impl Swarm for Libp2pSwarm {
     }
 
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
-        // The tasks and sockets of DNS belong to the runtime of the caller.
+        // Runs as a task of the swarm, or the DNS tasks and sockets would belong to the caller's runtime.
         let resolver = Arc::clone(&self.resolver);
         let name = name.to_owned();
         let task =

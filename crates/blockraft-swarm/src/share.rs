@@ -1,4 +1,4 @@
-//! The one decision whether a block is shared.
+//! The only code that decides whether a block is shared.
 //!
 //! A recursive pin shares its whole DAG, a direct pin one block, and an incomplete pin the blocks that it has so far.
 //! The node caches the shared pin of 32,768 to 65,536 recent blocks and links, so reading down from a root costs a few

@@ -88,5 +88,5 @@ const NOBODY: &str =
 
 const ORIGINS_MAX: usize = 64;
 
-/// The record of a fetch has one more line.
+/// The most lines in a report. The stored record of a fetch holds one more line than this.
 const ASKED_MAX: usize = 9;

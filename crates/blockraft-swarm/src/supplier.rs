@@ -1,4 +1,4 @@
-//! What a fetch asks for blocks.
+//! The suppliers from which a fetch requests blocks.
 
 use core::fmt::Debug;
 use core::future::pending;
@@ -18,7 +18,7 @@ pub(crate) trait BlockSupplier: Debug + Send + Sync {
     /// The name in reports.
     fn name(&self) -> String;
 
-    /// What tells the supplier from all others.
+    /// A unique id of the supplier.
     fn id(&self) -> String {
         self.name()
     }
@@ -66,5 +66,5 @@ impl BlockSupplier for HttpSupplier {
     }
 }
 
-/// A gateway reads CAR files ahead, and limits its requests itself.
+/// This can be high, because a gateway supplier reads CAR files ahead, and limits its HTTP requests itself.
 const SITE_WANTS_MAX: usize = 256;

@@ -1,4 +1,4 @@
-//! The tasks of a swarm, which all end together.
+//! The tasks of a swarm, which are all stopped together.
 
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -16,7 +16,7 @@ impl SwarmTasks {
         Self { runtime: Handle::current(), end: CancellationToken::new() }
     }
 
-    /// Runs a task until the swarm's end at most. Any thread may call this method.
+    /// Spawns a task that is cancelled when the swarm stops. Any thread may call this method.
     pub(crate) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,

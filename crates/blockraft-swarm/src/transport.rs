@@ -32,7 +32,7 @@ pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsRes
     FilteredTransport { listening, arrivals, dialler: Arc::new(FilteringDialler { layers, filter, dns }) }.boxed()
 }
 
-/// The transport of a peer in the open network.
+/// The transport of a peer in the public network.
 #[cfg(test)]
 pub(crate) fn transport(
     key: &libp2p::identity::Keypair,
@@ -90,7 +90,7 @@ impl Transport for FilteredTransport {
     }
 }
 
-/// Every dial passes here. Filter and dial see the same socket.
+/// Every dial passes through here, so the filter checks the same socket address that is dialled.
 struct FilteringDialler {
     layers: ConnectionLayers,
     filter: DialFilter,
@@ -98,7 +98,7 @@ struct FilteringDialler {
 }
 
 impl FilteringDialler {
-    /// Tries each socket behind the address as soon as DNS tells it. The first whole handshake wins.
+    /// Tries each socket address as soon as DNS resolves it. The first complete handshake wins.
     async fn dial(self: Arc<Self>, address: Multiaddr, options: DialOpts) -> Result<MuxedConnection, DialFailure> {
         let mut routes = self.dns.routes(&address).fuse();
         let mut attempts = FuturesUnordered::new();
@@ -150,7 +150,8 @@ async fn attempt(
 /// The sockets of one name that are dialled.
 const SOCKETS_MAX: u32 = 8;
 
-/// Of each socket over the next, and of plain TCP over WebSocket. A peer that answers soon gets one connection.
+/// The head start of each socket address over the next, and of plain TCP over WebSocket. A peer that responds quickly
+/// gets only one connection.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -30,7 +30,7 @@ use crate::web_address::ip_of;
 
 #[derive(Debug)]
 pub(crate) struct WebClient {
-    /// `None` in a closed network, which dials no stranger.
+    /// `None` in a private network, which dials no unknown server.
     guard: Option<Arc<FilteringResolver>>,
     /// By [`NamedBy`], without and with TLS: plain HTTP must not depend on the system's certificates.
     clients: [[OnceCell<Client>; 2]; 2],
@@ -44,7 +44,7 @@ type ServerKey = (NamedBy, String);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum NamedBy {
     Operator,
-    /// A client, a router or a redirect.
+    /// A client, a router or a redirect supplied the URL.
     Untrusted,
 }
 
@@ -151,7 +151,7 @@ fn requested_pause(response: &Response) -> Option<Duration> {
 struct RedirectHop {
     url: Url,
     named_by: NamedBy,
-    /// The header `SwarmHost`, if it differs from the URL.
+    /// The HTTP `Host` header, if it differs from the URL.
     host: Option<String>,
 }
 
@@ -177,7 +177,8 @@ impl RedirectHop {
     }
 }
 
-/// Resolves a name to the addresses that may be dialled, so that no second look-up lies between check and dial.
+/// Resolves a name to the addresses that may be dialled, so that there is no second lookup between the check and the
+/// dial.
 #[derive(Clone, Debug)]
 struct FilteringResolver {
     filter: DialFilter,
@@ -218,7 +219,7 @@ pub(crate) fn refusal(response: &Response) -> String {
 
 pub(crate) fn reason(error: &reqwest::Error) -> String {
     let causes = core::iter::successors(Some(error as &dyn core::error::Error), |error| error.source());
-    // The first error has the URL.
+    // Skips the outermost error, because its text contains the URL.
     causes.skip(1).last().filter(|_| !error.is_timeout()).map_or_else(|| SILENT.to_owned(), ToString::to_string)
 }
 

@@ -101,7 +101,7 @@ impl Count {
 /// The length of a small command of a store.
 const COMMAND_BYTES: usize = 48;
 
-/// Turns in which a healthy group applies a command: an append, the answer, and the news of the commit take a turn
+/// Rounds in which a healthy group applies a command: an append, the response, and the commit notification take a round
 /// each.
 const STILL_ROUNDS_MAX: u32 = 16;
 

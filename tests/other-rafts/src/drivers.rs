@@ -57,7 +57,7 @@ impl Tally {
     }
 }
 
-/// Lets `clients` tasks propose `batch` commands per call, and returns how many commands a second were answered.
+/// Lets `clients` tasks propose `batch` commands per call, and returns how many commands a second completed.
 pub(crate) async fn measure<G: Group>(clients: u64, batch: u64, time: Duration) -> Result<f64> {
     let tallies: [Tally; 3] = Default::default();
     let group = G::start(tallies.clone()).await?;
@@ -122,7 +122,7 @@ const APPEND_ENTRIES_MAX: u64 = 1_024;
 /// The number of entries after which a log is compacted.
 const LOG_ENTRIES_MAX: u64 = 100_000;
 
-/// The time for followers to apply all answered commands.
+/// The time for followers to apply all acknowledged commands.
 const CATCH_UP: Duration = Duration::from_secs(3);
 
 /// The time for the first election.

@@ -177,7 +177,7 @@ impl Cluster {
         text.lines().map(|line| line.parse().unwrap()).collect()
     }
 
-    /// For each running node, a client that asks no other node. On return the cluster answers.
+    /// For each running node, a client that asks no other node. On return the cluster responds.
     fn clients(&self) -> Vec<Client> {
         let config = ClientConfig::load(&self.dir().join("client")).unwrap();
         let known = self.cids("cids.txt").remove(0);
@@ -222,5 +222,5 @@ fn readdress(file: &Path, moved: &mut BTreeMap<String, SocketAddr>) {
 /// How long the nodes may take to agree on a leader.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// How long an answer may take from then on. An unreadable block is requested for so long.
+/// How long a response may take from then on. An unreadable block is requested for so long.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);

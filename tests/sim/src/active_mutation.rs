@@ -1,8 +1,8 @@
-//! A mistake planted in the nodes of a world, to prove that the world would notice.
+//! A mutation (an injected bug) in the nodes of a run, to prove that the simulation would detect it.
 //!
-//! Only builds with `--cfg mutations` have mistakes.
+//! Only builds with `--cfg mutations` have mutations.
 
-/// The mistake planted in all nodes, if any.
+/// The mutation that is enabled in all nodes, if any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ActiveMutation {
     #[cfg(mutations)]
@@ -10,26 +10,26 @@ pub struct ActiveMutation {
 }
 
 impl ActiveMutation {
-    /// Plants the mistake `name` from the lists in `tests/mutations`.
+    /// Selects the mutation `name` from the lists in `tests/mutations`.
     #[cfg(mutations)]
     #[must_use]
     pub const fn bug(name: &'static str) -> Self {
         Self { bug: Some(name) }
     }
 
-    /// Plants the mistake, and no other, in the next world of this thread.
+    /// Enables this mutation, and no other, in the next run on this thread.
     #[cfg(not(mutations))]
     #[expect(clippy::unused_self, reason = "the same call as in a seeded build")]
     pub(crate) const fn choose(self) {}
 
-    /// Plants the mistake, and no other, in the next world of this thread.
+    /// Enables this mutation, and no other, in the next run on this thread.
     #[cfg(mutations)]
     pub(crate) fn choose(self) {
         LISTED_IN.iter().for_each(|(choose, _)| choose(self.bug));
     }
 }
 
-/// The node crates with listed mistakes: a function that chooses a mistake, and all names.
+/// The node crates with listed mutations: a function that chooses a mutation, and all names.
 #[cfg(mutations)]
 pub(crate) const LISTED_IN: [(fn(Option<&str>), &[&str]); 9] = [
     (blockraft_blocks::mutations::choose, blockraft_blocks::mutations::ALL),

@@ -1,19 +1,19 @@
-//! The leaning of a world towards a situation that needs several rare events at once.
+//! The bias of a run towards a situation that needs several rare events at once.
 //!
-//! Most worlds draw all of their weather evenly. A leaning is drawn from a sequence of its own, and
-//! [`RunParameters`](crate::parameters::RunParameters) applies it on top of the other draws, so worlds without a leaning stay the
-//! same.
+//! Most runs draw all of their parameters evenly. A bias is drawn from a random sequence of its own, and
+//! [`RunParameters`](crate::parameters::RunParameters) applies it on top of the other draws, so runs without a bias
+//! stay the same.
 
 use crate::fault::{Fault, Faults};
 use crate::rng::SeededRng;
 
-/// A situation made likely in a world.
+/// A situation made likely in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScenarioBias {
     Nowhere,
     /// A node's log is so slow that leases outlive the grace period of their blocks.
     Leases,
-    /// Nodes campaign at the same time, answers are duplicated, and leaders fail early.
+    /// Nodes campaign at the same time, responses are duplicated, and leaders fail early.
     Elections,
     /// Members change all the time.
     Members,
@@ -35,7 +35,7 @@ impl ScenarioBias {
         }
     }
 
-    /// The faults of the world, based on the drawn faults.
+    /// The faults of the run, based on the drawn faults.
     pub(crate) const fn faults(self, drawn: Faults) -> Faults {
         match self {
             Self::Nowhere | Self::Leases => drawn,

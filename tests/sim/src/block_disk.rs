@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 /// The durable copies of blocks. Clones are handles of the same disk.
 ///
-/// As a [`BlockStore`] the disk answers immediately; the world decides when a write counts.
+/// As a [`BlockStore`] the disk responds immediately; the simulator decides when a write counts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BlockDisk {
     shelf: Arc<Mutex<Shelf>>,
@@ -44,12 +44,12 @@ enum Condition {
     KnownRotten,
 }
 
-/// The store has no room.
+/// The store has no free space.
 #[derive(Clone, core::marker::Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NoSpace;
 
 impl BlockDisk {
-    /// Limits the room, or removes the limit.
+    /// Limits the capacity, or removes the limit.
     pub(crate) fn set_bytes_max(&self, bytes_max: Option<u64>) {
         self.shelf.lock().bytes_max = bytes_max;
     }
@@ -147,7 +147,7 @@ impl BlockDisk {
 #[async_trait]
 impl BlockStore for BlockDisk {
     async fn put_many(&self, _: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        // Only the world decides when a write is durable.
+        // Only the simulator decides when a write is durable.
         Err(WriteError::Closed)
     }
 

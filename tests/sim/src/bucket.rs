@@ -1,4 +1,4 @@
-//! The bucket of a world, its checkers, and the nodes' connection to it.
+//! The bucket of a run, its checkers, and the nodes' connection to it.
 
 pub(crate) mod audit;
 pub(crate) mod client;

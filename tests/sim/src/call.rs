@@ -9,7 +9,7 @@ use tokio::sync::oneshot::Sender;
 /// A request to the bucket.
 #[derive(Clone, Debug)]
 pub(crate) struct ObjectRequest {
-    /// The key, or the folder of a listing.
+    /// The key, or the prefix of a listing.
     pub(crate) key: String,
     pub(crate) verb: Verb,
 }

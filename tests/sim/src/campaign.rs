@@ -27,7 +27,7 @@ pub struct Campaign {
     pub threads: usize,
     /// The limits of all seeds.
     pub limits: Limits,
-    /// The mistake planted in all nodes.
+    /// The mutation that is enabled in all nodes.
     pub mutation: ActiveMutation,
     /// Whether every seed runs twice, to compare the hashes.
     pub times: Times,
@@ -53,7 +53,7 @@ pub struct Sum {
     pub micros: u64,
     /// How many entries were committed.
     pub committed: u64,
-    /// How many requests were answered.
+    /// How many requests got a response.
     pub responses: u64,
     /// How often each fault struck, in the order of [`Fault::ALL`].
     pub struck: Vec<u64>,
@@ -70,7 +70,7 @@ pub struct Sum {
 /// How a seed failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// A law was broken.
+    /// An invariant was broken.
     Broke(Violation),
     /// Two runs of a seed had different hashes.
     Differs {
@@ -161,7 +161,7 @@ impl Sum {
 
     /// Marks that weren't met.
     pub fn missing(&self) -> impl Iterator<Item = CoveragePoint> + '_ {
-        // A store is seldom full for long enough in these worlds: `tests/setbacks.rs` demands that mark.
+        // A store is seldom full for long enough in these runs: `tests/setbacks.rs` demands that coverage point.
         CoveragePoint::ALL
             .iter()
             .copied()
@@ -169,7 +169,7 @@ impl Sum {
     }
 }
 
-/// Shrinks a failure: fewer kinds of faults, fewer nodes and clients, and a shorter run, as long as the same law
+/// Shrinks a failure: fewer kinds of faults, fewer nodes and clients, and a shorter run, as long as the same invariant
 /// breaks.
 #[must_use]
 pub fn shrink(seed: u64, limits: Limits, mutation: ActiveMutation, violation: &Violation) -> (Limits, Violation) {

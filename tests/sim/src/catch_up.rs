@@ -56,8 +56,8 @@ pub struct CaughtUp {
 /// and serves reads.
 ///
 /// # Errors
-/// The first breach of a law; [`Invariant::Progress`] if the catch-up takes more than ten times the time that its bandwidth
-/// needs.
+/// The first violation of an invariant; [`Invariant::Progress`] if the catch-up takes more than ten times the time that
+/// its bandwidth needs.
 pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
     simulate(backlog, |simulation| simulation.members[NEW].blocks.bytes(), progress)
 }
@@ -261,7 +261,7 @@ pub(crate) fn fair() -> RunParameters {
     }
 }
 
-/// The place of the joining node.
+/// The index of the joining node.
 pub(crate) const NEW: usize = 3;
 const NODE: NodeId = NodeId(NEW as u64 + 1);
 

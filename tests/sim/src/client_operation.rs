@@ -8,7 +8,7 @@ use blockraft_types::RequestId;
 /// An operation requested by a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ClientOperation {
-    /// With a turn if the client writes in a session.
+    /// With a request id if the client writes in a session.
     Put(Block, Option<RequestId>),
     Delete(Multihash, Option<RequestId>),
     OpenSession,
@@ -47,7 +47,7 @@ impl ClientOperation {
         }
     }
 
-    /// The same write with a turn of a session.
+    /// The same write with a request id of a session.
     pub(crate) fn with_request_id(self, request_id: RequestId) -> Self {
         match self {
             Self::Put(block, _) => Self::Put(block, Some(request_id)),

@@ -1,4 +1,4 @@
-//! The clients of a world, with at most one open request each.
+//! The clients of a run, with at most one open request each.
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{DagOutcome, Outcome, RecordedOutcome};
@@ -22,7 +22,7 @@ use crate::requester::Requester;
 use crate::rng::SeededRng;
 use crate::session::Session;
 
-/// All clients of a world.
+/// All clients of a run.
 #[derive(Debug)]
 pub(crate) struct Clients {
     clients: Vec<Client>,
@@ -35,9 +35,9 @@ pub(crate) struct Clients {
     /// Draws for importing clients.
     importing: SeededRng,
     pub(crate) load: Load,
-    /// How many requests were answered.
+    /// How many requests got a response.
     pub(crate) responses: u64,
-    /// The place of a listener outside of the clients, waiting for an answer.
+    /// The index of a listener outside of the clients, waiting for a response.
     listener: Option<usize>,
     heard: Option<End>,
 }
@@ -46,7 +46,7 @@ pub(crate) struct Clients {
 struct Client {
     /// The preferred node.
     home: usize,
-    /// The newest position in any answer to the client.
+    /// The newest position in any response to the client.
     seen: Position,
     is_busy: bool,
     /// Whether the client only reads, mostly without need of a quorum, so that nodes without a quorum are asked too.
@@ -113,8 +113,8 @@ impl Clients {
         clients
     }
 
-    /// Adds a client of gradual pins to some worlds with clients. Pins keep blocks from deletes, which many mistakes
-    /// need in order to show, so most worlds have no such client.
+    /// Adds a client of gradual pins to some runs with clients. Pins keep blocks from deletes, which many mutations
+    /// need in order to show, so most runs have no such client.
     pub(crate) fn draw_pinner(&mut self, env: &mut Environment, mut rng: SeededRng) {
         let client = self.clients.len();
         if client > 0 && rng.permille(300) {
@@ -123,8 +123,8 @@ impl Clients {
         }
     }
 
-    /// Adds clients that request the same pins to some worlds. The client of gradual pins releases any pin without a
-    /// request, so its worlds get none.
+    /// Adds clients that request the same pins to some runs. The client of gradual pins releases any pin without a
+    /// request, so its runs get none.
     pub(crate) fn draw_requesters(&mut self, env: &mut Environment, mut rng: SeededRng) {
         let first = self.clients.len();
         if first == 0 || self.has_pinner() || !rng.permille(200) {
@@ -173,7 +173,7 @@ impl Clients {
             self.clients[client].home = home;
         }
         if self.load == Load::Off {
-            // All nodes are healed, and the open write should end: removed nodes never answer.
+            // All nodes are healed, and the open write should end: removed nodes never respond.
             let indices: Vec<usize> = env.oracle.membership().members().map(|(node, _)| index_of(node)).collect();
             if !indices.contains(&self.clients[client].home) {
                 self.clients[client].home = self.rng.pick(&indices).unwrap_or_default();
@@ -204,7 +204,7 @@ impl Clients {
     pub(crate) fn hear(&mut self, env: &mut Environment) {
         for Heard { client, end, page } in core::mem::take(&mut env.heard) {
             if self.listener == Some(client) {
-                // Of several requests, a single answer is enough.
+                // Of several requests, a single response is enough.
                 self.heard = self.heard.filter(|heard| heard.is_response()).or(Some(end));
             }
             if let End::Written(CompletedWrite { settled, dag: Some(outcome), number }) = end {
@@ -262,7 +262,7 @@ impl Clients {
         }
     }
 
-    /// Remembers the next answer to `listener`.
+    /// Remembers the next response to `listener`.
     pub(crate) const fn listen(&mut self, listener: usize) {
         self.listener = Some(listener);
         self.heard = None;
@@ -352,8 +352,8 @@ impl Clients {
         Some(wanted)
     }
 
-    /// Draws a request about the session itself: to open a session, to learn a write's outcome, or to repeat an
-    /// answered write.
+    /// Draws a request about the session itself: to open a session, to learn a write's outcome, or to repeat a
+    /// completed write.
     fn choose_in_session(&mut self, client: usize) -> Option<ClientOperation> {
         let WritePattern::InSession(session) = &mut self.clients[client].write_pattern else { return None };
         let Some(session) = session else { return Some(ClientOperation::OpenSession) };
@@ -416,7 +416,7 @@ impl Clients {
         block
     }
 
-    /// An unused request number, and the place of a listener outside of the clients.
+    /// An unused request number, and the index of a listener outside of the clients.
     pub(crate) fn probe(&mut self) -> (u64, usize) {
         self.newest_request += 1;
         (self.newest_request, usize::MAX)

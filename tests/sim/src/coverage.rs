@@ -1,4 +1,4 @@
-//! Situations that a campaign must have met: a run without trouble proves nothing.
+//! Situations that a campaign must have met: a run without faults proves nothing.
 
 use blockraft_catalog::{DagCommand, DagOutcome, RequestCommand};
 
@@ -51,11 +51,11 @@ coverage! {
     ReadDamaged = "a damaged copy was read",
     /// A damaged or lost copy became whole again.
     Repaired = "a copy was repaired",
-    /// A store had no room.
+    /// A store had no free space.
     StoreFull = "a store was full",
     /// A full node dropped a block of its log or catalog that a later committed state lacks.
     Shed = "a full node dropped a block for a snapshot",
-    /// A put was refused for want of room.
+    /// A put was refused because there was no free space.
     RefusedFull = "a write was refused for want of room",
     /// A log was compacted.
     Compacted = "a log was compacted",
@@ -63,7 +63,7 @@ coverage! {
     Reclaimed = "bytes were reclaimed",
     /// A block was deleted and put again.
     Reput = "a block was put again after its delete",
-    /// A pin covers a graph.
+    /// A pin covers a DAG.
     Pinned = "a graph was pinned",
     /// A pin was refused because blocks are missing.
     PinIncomplete = "a pin was refused for what is missing",
@@ -79,7 +79,7 @@ coverage! {
     HeldByPin = "a pin kept a block",
     /// A step left a gradual pin with all its blocks.
     PinCompleted = "a gradual pin was complete",
-    /// A gradual pin examined all its wanted vertices without success.
+    /// A gradual pin examined all its wanted DAG nodes without success.
     PinStuck = "a gradual pin waited for blocks or links",
     /// A gradual pin with the same root, mode and name existed.
     PinExisted = "a gradual pin was opened again",
@@ -91,7 +91,7 @@ coverage! {
     PublishedWithPin = "a complete pin was published",
     /// A reference stayed, since its gradual pin wasn't complete.
     PublishedTooEarly = "a publish was refused for an incomplete pin",
-    /// A collection met a block of a gradual pin with steps left.
+    /// A garbage collection met a block of a gradual pin with steps left.
     HeldByHalfDonePin = "a half-done pin kept a block from a collection",
     /// An installed snapshot had a gradual pin with blocks, and with steps left.
     InstalledAmidPin = "a snapshot carried a half-done pin",
@@ -107,7 +107,7 @@ coverage! {
     ImportExpired = "an import had expired",
     /// A block rode in the log.
     Inlined = "a block rode in the log",
-    /// Applying waited for room for inlined bodies.
+    /// Applying waited for capacity for inlined bodies.
     InlineWaited = "applying waited for the store",
     /// Commands of several clients shared an entry.
     SharedEntry = "commands of several clients shared an entry",
@@ -119,9 +119,9 @@ coverage! {
     OtherTerm = "a forward was refused in another term",
     /// A client doesn't know the outcome of a write.
     Unknown = "an outcome was unknown",
-    /// A repeated command was answered from the session table.
+    /// A repeated command got its response from the session table.
     RespondedFromTable = "a retry was answered from the table of sessions",
-    /// A repeated command was answered with an outcome from a snapshot.
+    /// A repeated command got its outcome from a snapshot.
     SessionCarried = "a session went on behind a snapshot that carried it",
     /// A client was told that the session has expired.
     SessionExpired = "an expired session was refused",
@@ -131,7 +131,7 @@ coverage! {
     ServedFresh = "a read was served by a fresh replica",
     /// A proof of freshness expired while the copy was read.
     Doubted = "a proof of freshness gave way during a read",
-    /// The log went on between the pages of a listing.
+    /// The log continued between the pages of a listing.
     ListedAmidChanges = "a listing went over several pages while the log went on",
     /// A block of a batch was deleted and reclaimed before it was read.
     BatchLacked = "a block went while it was read in a batch",
@@ -147,7 +147,7 @@ coverage! {
     PersistStalled = "a log stood still for an election timeout",
     /// Entries for a slow follower were read back from the log.
     RangeRead = "entries were read back for a follower",
-    /// An answer to a question from an earlier life arrived.
+    /// A response to a request from an earlier boot arrived.
     StaleTicket = "an answer to an earlier life came",
     /// A node was paused for longer than an election timeout.
     PausedLong = "a node stood still for an election timeout",
@@ -193,11 +193,11 @@ coverage! {
     AppliedBeyondLog = "what was left of a log ended before what was applied",
     /// The power went again before a lost tail was recovered.
     CutAmidRecovery = "the power went before a lost end was made good",
-    /// A group was born and committed entries without a founder.
+    /// A group was bootstrapped and committed entries without one of its initial members.
     BornWithout = "a founder came when the group had committed without it",
     /// A node led itself alone after a forced recovery while the other members committed entries.
     WentOnAlone = "a node went on alone beside a majority that lived",
-    /// A majority went on while all other nodes were down.
+    /// A majority continued while all other nodes were down.
     QuorumAlone = "a quorum went on alone",
     /// A request failed for missing blocks, and its incomplete pin was released.
     FailedRequestReleased = "a failed request released its pin",
@@ -225,9 +225,9 @@ coverage! {
     DeposedChangedPin = "a deposed leader continued its pin tasks",
     /// A bucket was attached to a group with blocks.
     AttachedOverBlocks = "a bucket was attached to a group with blocks",
-    /// Queued blocks got their places in a pack.
+    /// Queued blocks got their locations in a pack.
     Packed = "queued blocks got their places in a pack",
-    /// Places in a sealed pack were refused.
+    /// Locations in a sealed pack were refused.
     NodeIndicesRefused = "places in a sealed pack were refused",
     /// A copy was evicted.
     Evicted = "a copy was evicted",
@@ -287,23 +287,23 @@ coverage! {
     KeeperMeasured = "the keeper measured a pin",
     /// The keeper converted a pin.
     KeeperConverted = "the keeper converted a pin",
-    /// The keeper released a leftover pin of the folders.
+    /// The keeper released a leftover MFS pin.
     LeftoverDropped = "the keeper released a leftover pin of the folders",
     /// A request cancelled the replacement of its pin.
     ReplacementCancelled = "a request cancelled the replacement of its pin",
-    /// A collection spared the blocks of an incomplete pin.
+    /// A garbage collection spared the blocks of an incomplete pin.
     SparedForPin = "a collection spared the blocks of an incomplete pin",
-    /// A collection paused for a pin.
+    /// A garbage collection paused for a pin.
     GcPaused = "a collection paused for a pin",
     /// The leader raised the catalog alarm.
     CatalogAlarm = "the leader raised the catalog alarm",
-    /// One command moved the root of the folders.
+    /// One command moved the MFS root.
     MfsCommitted = "one command moved the root of the folders",
-    /// The root of the folders moved after the steps of its pin.
+    /// The MFS root moved after the steps of its pin.
     MfsPinnedFirst = "the root of the folders moved after the steps of its pin",
-    /// A change of the folders lost a race.
+    /// An MFS change lost a race.
     MfsRaced = "a change of the folders lost a race",
-    /// One command could not pin the root of the folders.
+    /// One command could not pin the MFS root.
     MfsUnpinned = "one command could not pin the root of the folders",
     /// A command exceeded the rights of its owner.
     OwnerRefused = "a command exceeded the rights of its owner",
@@ -340,7 +340,7 @@ impl CoveragePoint {
         (Self::KilledAmidUpload..=Self::OwnerGarbageDeleted).contains(&self)
     }
 
-    /// Whether only worlds with [owners](crate::limits::Limits::owners) meet the situation.
+    /// Whether only runs with [owners](crate::limits::Limits::owners) meet the situation.
     #[must_use]
     pub fn needs_owners(self) -> bool {
         (Self::OwnerRefused..=Self::SettingOvertaken).contains(&self)

@@ -140,7 +140,7 @@ impl Dag {
         gradual.convert(id, |dag_node| below(rows, links, dag_node, PinMode::Recursive))
     }
 
-    /// Whether a pin would miss the block or the links of a vertex.
+    /// Whether a pin would miss the block or the links of a DAG node.
     pub(crate) fn lacks(&self, rows: &Rows, dag_node: DagNodeId, mode: PinMode) -> bool {
         below(rows, &self.links, dag_node, mode).is_none()
     }
@@ -191,7 +191,7 @@ impl Dag {
             .collect()
     }
 
-    /// All vertices covered by a pin of `root`, along the known links.
+    /// All DAG nodes covered by a pin of `root`, along the known links.
     fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
         let mut met = BTreeSet::from([root]);
         let mut ahead = vec![root];
@@ -211,7 +211,7 @@ impl Dag {
     }
 }
 
-/// The links that a pin follows from a vertex; `None` if the block or its links are missing.
+/// The links that a pin follows from a DAG node; `None` if the block or its links are missing.
 fn below(rows: &Rows, links: &BTreeMap<DagNodeId, DagLinks>, dag_node: DagNodeId, mode: PinMode) -> Option<DagLinks> {
     if !rows.contains_key(&dag_node.multihash) {
         return None;

@@ -1,4 +1,4 @@
-//! The end of a healed world with a bucket: the chores have to finish their work.
+//! The end of a healed run with a bucket: the background tasks have to finish their work.
 
 use blockraft_catalog::tiering::{BackfillProgress, BucketTier, CommandPosition, TierPhase};
 use blockraft_types::LogIndex;

@@ -1,4 +1,4 @@
-//! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
+//! The end of a healed run: the keeper has to finish its work, and the catalogs have to pass production's audit.
 
 use blockraft_catalog::{Command, DagCommand, GradualPin, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
 use blockraft_node_core::keeper::KeeperCatalog;
@@ -54,7 +54,7 @@ pub(crate) fn finish_upkeep(simulation: &mut Simulation, timeout: u64) -> Result
     }
 }
 
-/// The operator's commands after which every stopped pin has to go on.
+/// The operator's commands after which every stopped pin has to continue.
 fn ample_quotas(oracle: &Oracle) -> Vec<ClientOperation> {
     let mut update = OwnerUpdate::default();
     update.quota = Some(Some(AMPLE_QUOTA));

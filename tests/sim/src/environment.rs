@@ -1,4 +1,4 @@
-//! State shared by all nodes of a world: time, network, scheduled events and judges.
+//! State shared by all nodes of a run: time, network, scheduled events and checkers.
 
 mod bucket;
 mod fork;
@@ -31,7 +31,7 @@ use crate::time::Time;
 use crate::trace::{Lines, Trace};
 use crate::upkeep::plan::Upkeep;
 
-/// A world without its nodes.
+/// A simulation without its nodes.
 #[derive(Debug)]
 pub(crate) struct Environment {
     pub(crate) now: Time,
@@ -54,27 +54,27 @@ pub(crate) struct Environment {
     pub(crate) leading: Vec<Option<Term>>,
     /// Ended requests, to be reported to their clients.
     pub(crate) heard: Vec<Heard>,
-    /// The separate judges of a node after a forced recovery.
+    /// The separate checkers of a node after a forced recovery.
     fork: Option<Fork>,
     violation: Option<Violation>,
     pub(crate) bucket: Option<Bucket>,
     pub(crate) upkeep: Option<Upkeep>,
 }
 
-/// The bucket of a world, with its judge.
+/// The bucket of a run, with its checker.
 #[derive(Debug)]
 pub(crate) struct Bucket {
     pub(crate) bucket_parameters: BucketParameters,
     pub(crate) rng: SeededRng,
     pub(crate) objects: Objects,
     pub(crate) model: BucketModel,
-    /// The cluster that has taken over the folder.
+    /// The cluster that has taken over the prefix.
     pub(crate) heir: Option<TakeoverCluster>,
     /// The end of the last outage.
     pub(crate) down_until: Time,
 }
 
-/// The separate judges of a node after a forced recovery.
+/// The separate checkers of a node after a forced recovery.
 #[derive(Debug)]
 struct Fork {
     node_index: usize,
@@ -92,7 +92,7 @@ struct Fork {
     leading: Vec<Option<Term>>,
 }
 
-/// The nodes whose judges are active.
+/// The nodes whose checkers are active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Side {
     Others,
@@ -104,14 +104,14 @@ enum Side {
 pub(crate) struct Heard {
     pub(crate) client: usize,
     pub(crate) end: End,
-    /// The page of a listing, if requested and answered.
+    /// The page of a listing, if one was requested and returned.
     pub(crate) page: Option<RowPage>,
 }
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// A read was answered, or a put found its block present: as of the position, or `None` if later answers may be
+    /// A read got a response, or a put found its block present: as of the position, or `None` if later responses may be
     /// older.
     Responded(Option<Position>),
     /// A command is committed, with its outcome.
@@ -123,7 +123,7 @@ pub(crate) enum End {
 }
 
 impl End {
-    /// The log position of the answer, if any.
+    /// The log position of the response, if any.
     pub(crate) const fn position(self) -> Option<Position> {
         match self {
             Self::Responded(position) => position,
@@ -219,7 +219,7 @@ impl Environment {
         }
     }
 
-    /// Records the breach of a failed verdict, if it is the first.
+    /// Records the violation of a failed verdict, if it is the first.
     pub(crate) fn check(&mut self, verdict: Verdict) {
         if let Err((invariant, what)) = verdict {
             self.violation(invariant, what);
@@ -229,7 +229,7 @@ impl Environment {
     pub(crate) fn violation(&mut self, invariant: Invariant, what: String) {
         let now = self.now;
         self.trace.say(now, format_args!("BREACH of {invariant:?}: {what}"));
-        // After a forced recovery the node's own history is lost already, so its breaches don't count.
+        // After a forced recovery the node's own history is lost already, so its violations don't count.
         if !self.is_alone() {
             self.violation.get_or_insert(Violation { invariant, at: now, what });
         }
@@ -332,8 +332,8 @@ impl Environment {
         struck
     }
 
-    /// Makes room for the two sessions of each node, before the run begins. A node reopens an expired session at once,
-    /// so with less room the nodes can evict each other's sessions for ever.
+    /// Raises the session limit to hold the two sessions of each node, before the run begins. A node reopens an expired
+    /// session at once, so with a lower limit the nodes can evict each other's sessions for ever.
     pub(crate) fn allow_node_sessions(&mut self) {
         self.parameters.sessions.sessions_max =
             self.parameters.sessions.sessions_max.max(2 * self.parameters.node_slots());
@@ -363,13 +363,13 @@ impl Environment {
             && (!self.high_water_model.is_rolled_back(b) || meets(a, b))
     }
 
-    /// The place of a node.
+    /// The index of a node.
     pub(crate) fn node_index(&self, node: NodeId) -> Option<usize> {
         let node_index = usize::try_from(node.0).ok()?.checked_sub(1)?;
         (node_index < self.parameters.node_slots()).then_some(node_index)
     }
 
-    /// Judges the first application of an entry: a quorum must hold the entry, and so must every later leader.
+    /// Checks the first application of an entry: a quorum must hold the entry, and so must every later leader.
     pub(crate) fn committed(
         &mut self,
         node: usize,

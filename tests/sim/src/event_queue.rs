@@ -14,12 +14,12 @@ use crate::call::{Flight, Wake};
 use crate::rng::SeededRng;
 use crate::time::Time;
 
-/// An event for a node or the world; events for an earlier life of a node are dropped.
+/// An event for a node or for the whole simulation; events for an earlier boot of a node are dropped.
 #[derive(Debug)]
 pub(crate) struct ScheduledEvent {
-    /// The node's place.
+    /// The node's index.
     pub(crate) node: usize,
-    /// The node's life; `None` for events that concern any life of the node, or the world.
+    /// The node's boot; `None` for events that concern any boot of the node, or the whole simulation.
     pub(crate) boot: Option<u64>,
     pub(crate) what: EventKind,
 }

@@ -1,7 +1,7 @@
-//! Exhaustive exploration: visits every state of the real core within [`Bounds`], and checks the laws of Raft.
+//! Exhaustive exploration: visits every state of the real core within [`Bounds`], and checks the invariants of Raft.
 //!
 //! The search goes depth first and visits every state once. A 128-bit fingerprint of members, disks, messages and
-//! history distinguishes the states. A broken law is reported with the steps that led to the breach.
+//! history distinguishes the states. A broken invariant is reported with the steps that led to the violation.
 
 mod bounds;
 mod configuration;
@@ -40,11 +40,11 @@ pub struct Census {
     pub closed: bool,
 }
 
-/// A path to a state that breaks a law.
+/// A path to a state that breaks an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{broken}\n{}", steps.join("\n"))]
 pub struct Counterexample {
-    /// The broken law.
+    /// The broken invariant.
     pub broken: Broken,
     /// The steps from the beginning, a line per step.
     pub steps: Vec<String>,
@@ -58,7 +58,7 @@ pub struct Counterexample {
 ///
 /// # Errors
 ///
-/// The first state that breaks a law, a panic of the core included.
+/// The first state that breaks an invariant, a panic of the core included.
 pub fn explore(
     bounds: Bounds,
     states_max: u64,

@@ -31,7 +31,7 @@ pub enum Fault {
     LogFailure,
     /// Block stores are slow.
     StoreStall,
-    /// A block store has no room for a while.
+    /// A block store has no free space for a while.
     StoreFull,
     /// A write to a block store fails, and the node stops.
     StoreFailure,
@@ -57,11 +57,11 @@ pub enum Fault {
     Return,
     /// A node loses its power, and the synced end of its log.
     LostTail,
-    /// A founder starts later than the others.
+    /// An initial member starts later than the others.
     LateBirth,
     /// A process starts from an old copy of a running node's disks.
     Copy,
-    /// A forced recovery lets a node go on alone although the other members live.
+    /// A forced recovery lets a node continue alone although the other members live.
     ForcedRecovery,
     /// A real node shuts down gracefully, and starts again.
     Shutdown,

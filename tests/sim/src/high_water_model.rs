@@ -1,10 +1,10 @@
-//! The high-water marks that nodes must have of each other, and the node on trial.
+//! The high-water marks that nodes must have of each other, and the rolled-back node.
 //!
-//! A node with rolled-back disks is on trial until it has detected the rollback. Only peers that remember more than the
-//! node's disks hold can prove the rollback. Without a reachable peer of that kind, a real node would go on with the
-//! others, and no law could be demanded of it. During the trial the node therefore meets only peers with proof, and
-//! must never send a consensus message. After the detection it may meet any peer: the rollback is recorded on disk, so
-//! the node stays silent by itself, however often it is started.
+//! A node with rolled-back disks is restricted until it has detected the rollback. Only peers that remember more than
+//! the node's disks hold can prove the rollback. Without a reachable peer of that kind, a real node would continue with
+//! the others, and no invariant could be demanded of it. Until the detection, the node therefore meets only peers with
+//! proof, and must never send a consensus message. Afterwards it may meet any peer: the rollback is recorded on disk,
+//! so the node stays silent by itself, however often it is started.
 
 use blockraft_driver::high_water::HighWaterMark;
 
@@ -30,7 +30,7 @@ pub(crate) struct RolledBackNode {
     pub(crate) detection: RollbackDetection,
 }
 
-/// Whether the node on trial has detected the rollback.
+/// Whether the rolled-back node has detected the rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollbackDetection {
     Open,
@@ -64,7 +64,8 @@ impl HighWaterModel {
         self.seen[observer][other]
     }
 
-    /// Whether `observer` may meet the node on trial: it can prove the rollback, or the node has detected it already.
+    /// Whether `observer` may meet the rolled-back node: it can prove the rollback, or the node has detected it
+    /// already.
     pub(crate) fn may_meet(&self, now: Time, observer: usize, accused: usize) -> bool {
         self.rolled_back.is_some_and(|rolled_back| {
             let tells = rolled_back.alone_until <= now && rolled_back.own.lacks(self.seen[observer][accused]);
@@ -84,14 +85,14 @@ impl HighWaterModel {
         self.rolled_back = Some(rolled_back);
     }
 
-    /// Notes that the node on trial has detected the rollback.
+    /// Notes that the rolled-back node has detected the rollback.
     pub(crate) const fn convict(&mut self) {
         if let Some(rolled_back) = &mut self.rolled_back {
             rolled_back.detection = RollbackDetection::FoundOut;
         }
     }
 
-    /// Ends the trial.
+    /// Ends the restrictions on the rolled-back node.
     pub(crate) const fn close(&mut self) {
         self.rolled_back = None;
     }

@@ -1,4 +1,4 @@
-//! Judges answers to reads by the requested consistency.
+//! Checks read responses against the requested consistency.
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::RowPage;
@@ -9,14 +9,14 @@ use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::time::Time;
 
-/// An answer to a read, with the facts to judge it by.
+/// A read response, with the facts to check it against.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadResponse {
     pub(crate) name: Multihash,
     pub(crate) consistency: Consistency,
     pub(crate) position: Position,
     pub(crate) presence: Presence,
-    /// The highest index of any answer before the request.
+    /// The highest index of any response before the request.
     pub(crate) min_index: LogIndex,
     /// All reads except `Local` must reflect deletes acknowledged before this moment.
     pub(crate) not_before: Time,
@@ -50,7 +50,7 @@ impl ReadResponse {
                 demand(at_least.index <= position.index, Invariant::ReadsAreTrue, || {
                     said("the client had seen more").1
                 })?;
-                // Any answer may miss writes acknowledged after the request.
+                // Any response may miss writes acknowledged after the request.
                 let known = oracle.acknowledged_before(not_before).min(min_index);
                 demand(
                     position.index >= known || oracle.was_present_since(&name, known),
@@ -62,17 +62,17 @@ impl ReadResponse {
     }
 }
 
-/// An answer about all blocks, with the facts to judge it by.
+/// A response about all blocks, with the facts to check it against.
 #[derive(Clone, Debug)]
 pub(crate) struct SurveyResponse {
     pub(crate) consistency: Consistency,
     pub(crate) position: Position,
-    /// The highest index of any answer before the request.
+    /// The highest index of any response before the request.
     pub(crate) min_index: LogIndex,
     pub(crate) survey: Survey,
 }
 
-/// The content of an answer about all blocks.
+/// The content of a response about all blocks.
 #[derive(Clone, Debug)]
 pub(crate) enum Survey {
     Page { after: Option<Multihash>, page: RowPage },

@@ -1,4 +1,4 @@
-//! A client that imports and pins graphs of blocks, and collects unpinned blocks.
+//! A client that imports and pins DAGs, and collects unpinned blocks.
 
 use blockraft_blocks::{Block, Codec, Multihash};
 use blockraft_catalog::{Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Names, Outcome, PinMode};
@@ -31,7 +31,7 @@ pub(crate) struct Importer {
 enum Step {
     #[default]
     Begin,
-    /// Puts the block at the given place.
+    /// Puts the block at the given index.
     Put(usize),
     Link,
     Pin,
@@ -50,7 +50,7 @@ impl Importer {
     pub(crate) fn bring(&mut self, rng: &mut SeededRng, leaves: Vec<Block>, root: Block) {
         let known = self.pinned.clone();
         let dag_node = |block: &Block| {
-            // A pinned root is linked as a root again, so that graphs get deeper.
+            // A pinned root is linked as a root again, so that DAGs get deeper.
             let as_root = known.iter().find(|root| root.multihash == *block.multihash());
             as_root.copied().unwrap_or(DagNodeId { multihash: *block.multihash(), codec: Codec::RAW })
         };

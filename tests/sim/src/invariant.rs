@@ -1,4 +1,4 @@
-//! The laws that every world is judged by.
+//! The invariants that every run is checked against.
 
 use thiserror::Error;
 
@@ -27,11 +27,11 @@ pub enum Invariant {
     PayloadFirst,
     /// No block is removed while the log or the catalog needs it.
     ReclaimOnlyDead,
-    /// Every queue stays within its bound.
+    /// Every queue stays within its limit.
     Bounds,
-    /// A command answered as written stands at the given position, once, with the given outcome.
+    /// A command acknowledged as written is at the given position, once, with the given outcome.
     WritesAreTrue,
-    /// A write answered as "not proposed" never happens.
+    /// A write whose response is "not proposed" never happens.
     NotProposedNeverHappens,
     /// A command is carried out at most once: in a session regardless of retries, and never after the session has
     /// expired.
@@ -61,14 +61,14 @@ pub enum Invariant {
     NoAlarm,
     /// An acknowledged pin stays complete until a client's request removes or replaces it afterwards.
     AcknowledgedPinStays,
-    /// Every committed block is at its place in a pack, or on the members.
+    /// Every committed block is at its location in a pack, or on the members.
     RowsHaveBytes,
     /// No key of the bucket is written with two contents.
     KeysAreUsedOnce,
     /// The published checkpoints and the newest manifest have all their chunks and blocks.
     CheckpointsAreComplete,
-    /// The group deletes no object that a node wrote after its forced recovery, or that an heir of its folder needs.
-    /// A cluster that starts from old disks deletes nothing, and refuses writes.
+    /// The group deletes no object that a node wrote after its forced recovery, or that a cluster needs after taking
+    /// over the group's prefix. A cluster that starts from old disks deletes nothing, and refuses writes.
     HistoriesKeepApart,
     /// A purge leaves neither a deleted block nor an object without a record.
     PurgeErases,
@@ -76,13 +76,13 @@ pub enum Invariant {
     IntactPacksAreRead,
     /// After a graceful shutdown of all members, the bucket has every acknowledged write.
     ShutdownSavesWrites,
-    /// The root of the mutable folders has a complete pin.
+    /// The MFS root has a complete pin.
     MfsIsPinned,
-    /// The mutable folders have each acknowledged change once, and later requests see it.
+    /// MFS has each acknowledged change once, and later requests see it.
     MfsKeepsChanges,
-    /// A collection takes no block of an incomplete pin that could go on.
+    /// A garbage collection takes no block of an incomplete pin that could continue.
     GcSparesPins,
-    /// Without faults and clients, the keeper finishes all work on pins, and garbage goes.
+    /// Without faults and clients, the keeper finishes all work on pins, and garbage is deleted.
     KeeperFinishes,
     /// A catalog's holds and totals follow from its pins, links and rows.
     HoldsRecount,
@@ -108,11 +108,11 @@ pub enum Invariant {
     UploadWithinQuotaIsAccepted,
 }
 
-/// A law was broken.
+/// An invariant was broken.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{invariant:?} is broken at {at}: {what}")]
 pub struct Violation {
-    /// The broken law.
+    /// The broken invariant.
     pub invariant: Invariant,
     /// When.
     pub at: Time,
@@ -120,10 +120,10 @@ pub struct Violation {
     pub what: String,
 }
 
-/// The result of a judge: `Ok`, or the broken law with a description.
+/// The result of a checker: `Ok`, or the broken invariant with a description.
 pub(crate) type Verdict = Result<(), (Invariant, String)>;
 
-/// Reports a breach of `invariant` unless `holds`.
+/// Reports a violation of `invariant` unless `holds`.
 pub(crate) fn demand(holds: bool, invariant: Invariant, what: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err((invariant, what())) }
 }

@@ -13,7 +13,7 @@ use crate::invariant::{Invariant, Verdict, demand};
 pub(crate) struct Ledger {
     limits: SessionLimits,
     sessions: BTreeMap<SessionId, Session>,
-    /// The outcomes of all turns ever carried out, also of expired sessions.
+    /// The outcomes of all request ids ever carried out, also of expired sessions.
     carried_out: BTreeMap<(SessionId, Sequence), RecordedOutcome>,
 }
 
@@ -27,12 +27,12 @@ impl Ledger {
         &self.sessions
     }
 
-    /// The outcome of the turn's command, if it was ever carried out.
+    /// The outcome of the command with this request id, if it was ever carried out.
     pub(crate) fn carried_out(&self, request_id: &RequestId) -> Option<RecordedOutcome> {
         self.carried_out.get(&(request_id.session, request_id.sequence)).copied()
     }
 
-    /// Judges the outcome `said` by a member for the command of `request_id` at `position`.
+    /// Checks the outcome `said` by a member for the command of `request_id` at `position`.
     ///
     /// A command carried out for the first time has its own position; any other must repeat the first outcome.
     pub(crate) fn check_claim(&self, request_id: &RequestId, position: Position, said: RecordedOutcome) -> Verdict {
@@ -72,7 +72,7 @@ impl Ledger {
         self.expire();
     }
 
-    /// Records the outcome of the turn's command.
+    /// Records the outcome of the command with this request id.
     pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
         self.carried_out.insert((request_id.session, request_id.sequence), settled);
         if let Some(session) = self.sessions.get_mut(&request_id.session) {

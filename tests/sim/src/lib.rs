@@ -7,9 +7,9 @@
 //!
 //! The crate offers three ways to find bugs in production code:
 //!
-//! - [`run`](run::run) generates a simulation run (a *world* in the code) from a seed, with one to seven members and up
-//!   to three extra nodes. Each is a real `Node`. The simulator supplies a virtual clock, clients, checkers, a network
-//!   that drops, delays, duplicates and reorders messages, and disks that lose unsynced writes or roll back.
+//! - [`run`](run::run) generates a simulation run from a seed, with one to seven members and up to three extra nodes.
+//!   Each is a real `Node`. The simulator supplies a virtual clock, clients, checkers, a network that drops, delays,
+//!   duplicates and reorders messages, and disks that lose unsynced writes or roll back.
 //! - [`catch_up`](catch_up::catch_up) adds a node to a group with a state of any size, using production settings, and
 //!   counts the bytes sent to it.
 //! - [`explore::explore`] visits every state that the core can reach within small limits, once.
@@ -18,8 +18,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5, built on `blockraft-node`. The crate pulls in neither RocksDB nor QUIC, and production
-//! never depends on it.
+//! The crate builds on `blockraft-node`. It pulls in neither RocksDB nor QUIC, and production never depends on it.
 //!
 //! ```text
 //!   run ─► world ─► nemesis    injects faults: partitions, power cuts, pauses, disks
@@ -105,13 +104,13 @@
 //! Checks: GC must spare the pins that its node had applied when it began to select garbage; later pins may lose blocks.
 //! The temporary pin of a deployment expires after a day, which is longer than any run.
 //!
-//! Gradual pins: in runs without a keeper (`blockraft-keeper`), a client requests the steps, each of one to three
-//! vertices. Clients also use the production pin request logic, so one request's steps may go through several nodes.
-//! All members support request commands.
+//! Gradual pins: in runs without a keeper (the `keeper` module of `blockraft-node-core`), a client requests the steps,
+//! each of one to three DAG nodes. Clients also use the production pin request logic, so one request's steps may go
+//! through several nodes. All members support request commands.
 //!
 //! The keeper: DAGs are small and well-formed, so garbage collection pauses only for an unreadable block. MFS has three
-//! files. A catalog alarm comes from a falsified report, in runs without a bucket; no catalog really differs.
-//! The session table has room for at least the two sessions of each node.
+//! files. A catalog alarm comes from a falsified report, in runs without a bucket; no catalog really differs. The
+//! session table holds at least the two sessions of each node.
 //!
 //! Owners: quotas are never added or removed, no pins are shared, and no sites are served. The index backfill takes one
 //! step. The server task that applies settings doesn't run. The keeper's waits are shortened to 10 seconds at most.
@@ -122,15 +121,16 @@
 //! may connect to any peer after a restart.
 //!
 //! Copies: a process started from a copy of a running node's disks only queries the other members' high-water marks,
-//! and all members that can prove it stale respond immediately. The code above `blockraft-member` decides which of the
-//! two processes stays connected; only a scenario runs that code.
+//! and all members that can prove it stale respond immediately. The code above the `member` module of
+//! `blockraft-node-core` decides which of the two processes stays connected; only a scenario runs that code.
 //!
 //! Forced recovery: unlike in production, the recovered node stays connected to the other members, but clients don't
 //! use it. It is removed permanently when it adopts the others' history or when the fault phase ends.
 //!
 //! Scenarios: the only other faults are power cuts and cut links, while `can-stop` is asked. Nodes have no bucket, pin
-//! only uploads, and save no high-water marks. A clone starts while its original is connected to all members. `can-stop` judges
-//! the reports that a member collects, not those of a client. The handshake is that of custom transports, not QUIC's.
+//! only uploads, and save no high-water marks. A clone starts while its original is connected to all members.
+//! `can-stop` evaluates the reports that a member collects, not those of a client. The handshake is that of custom
+//! transports, not QUIC's.
 //!
 //! Buckets: corrupt and lost packs are restored when the fault phase ends. Objects from before a forced recovery
 //! are never adopted, and the bucket never moves. A cluster that takes over the prefix runs no nodes.

@@ -17,9 +17,9 @@ pub struct Limits {
     pub without: Faults,
     /// Whether every run has a bucket, and not only about one in four.
     pub bucket: bool,
-    /// Whether every world has a keeper of pins, and not only one in seven.
+    /// Whether every run has a keeper of pins, and not only one in seven.
     pub keeper: bool,
-    /// Whether every world has a keeper, and also owners, expiry, a kept reference and a setting of the cluster.
+    /// Whether every run has a keeper, and also owners, expiry, a kept reference and a setting of the cluster.
     /// Otherwise a third of the runs that draw a keeper have them, and none with [`keeper`](Self::keeper).
     pub owners: bool,
     /// Whether runs have a bucket or a keeper only if another field asks for them.

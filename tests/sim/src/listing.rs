@@ -24,7 +24,7 @@ pub(crate) enum ListingProgress {
     GoesOn,
     /// Finished, with all pages as of the same position.
     Over,
-    /// Finished, and the log went on between the pages.
+    /// Finished, and the log continued between the pages.
     OverAmidChanges,
 }
 
@@ -52,7 +52,7 @@ impl Listing {
         }
     }
 
-    /// Judges a finished listing.
+    /// Checks a finished listing.
     pub(crate) fn check(&self, oracle: &Oracle) -> Verdict {
         let Some((first, last)) = self.span else { return Ok(()) };
         demand(self.names.is_sorted_by(|one, next| one < next), Invariant::ReadsAreTrue, || {

@@ -318,7 +318,7 @@ impl Cli {
         })
     }
 
-    /// Prints a row for every known mistake.
+    /// Prints a row for every listed mutation.
     #[cfg(mutations)]
     fn score(&self, limits: Limits) -> ExitCode {
         let within = Duration::from_secs(self.seconds.unwrap_or(60));
@@ -452,7 +452,7 @@ fn progress_bar(length: u64, unit: &str) -> ProgressBar {
     bar
 }
 
-/// With so many worlds and no breach, a mistake counts as unnoticed; with fewer worlds, the machine was too slow.
+/// With so many runs and no violation, a mutation counts as unnoticed; with fewer runs, the machine was too slow.
 #[cfg(mutations)]
 const SEEDS_ENOUGH: u64 = 5_000;
 

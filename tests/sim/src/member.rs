@@ -52,7 +52,7 @@ pub(crate) struct Member {
     paused_until: Time,
     /// Whether a start is scheduled.
     is_starting: bool,
-    /// Whether the node stays down until the world releases it.
+    /// Whether the node stays down until the simulator releases it.
     pub(crate) is_held: bool,
     /// The next disk failure, if planned.
     pub(crate) failing: Option<FailingDisk>,
@@ -158,7 +158,8 @@ impl Member {
         self.handle(env, what);
     }
 
-    /// Begins a client's request; `false` if the node serves no clients. A node that went on alone has another history.
+    /// Begins a client's request; `false` if the node serves no clients. A node that continued alone has another
+    /// history.
     pub(crate) fn ask(&self, env: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
         self.disks != Disks::Alone && self.running.as_ref().is_some_and(|running| running.ask(env, id, client, wanted))
     }

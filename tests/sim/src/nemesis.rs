@@ -18,14 +18,14 @@ use crate::real::running::{FailingDisk, Running};
 use crate::rng::SeededRng;
 use crate::shadow::is_quorum;
 
-/// Draws strokes among the faults of a world.
+/// Draws and injects the faults of a run.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
     rng: SeededRng,
     kinds: Vec<Fault>,
     /// Whether the faults have ended.
     is_over: bool,
-    /// The nodes with rotting copies: fewer than half of the founders.
+    /// The nodes with rotting copies: fewer than half of the initial members.
     rotting: Vec<usize>,
     pub(crate) admin: Admin,
     /// How many more leaders the current hunt strikes.
@@ -253,20 +253,21 @@ impl Nemesis {
         env.review_sessions(node, &mut self.rng);
     }
 
-    /// Lets a node go on alone by a forced recovery, if the other nodes are a quorum.
+    /// Lets a node continue alone by a forced recovery, if the other nodes are a quorum.
     fn force_recovery(&mut self, env: &mut Environment, members: &mut [Member], node: usize) {
         let bad = self.bad(env, members);
         let is_left = |node_index: usize| node_index != node && !bad.contains(&node_index);
         let is_whole = members[node].is_living() && !env.shadows.is_recovering(node);
         let may_strike = is_whole && env.high_water_model.rolled_back().is_none() && env.forked().is_none();
-        // A world has only one recovery, which should meet packs if the world has a bucket.
+        // A run has only one recovery, which should meet packs if the run has a bucket.
         let is_due = env.bucket.as_ref().is_none_or(|it| it.model.tier.as_ref().is_some_and(|tier| tier.packs > 0));
         if may_strike && is_due && self.rng.permille(300) && self.admin.is_quorum(env, members, is_left) {
             members[node].go_on_alone(env);
         }
     }
 
-    /// Ends all faults except for existing damage: links are open, disks are fast and have room, and no node is paused.
+    /// Ends all faults except for existing damage: links are open, disks are fast and have free space, and no node is
+    /// paused.
     pub(crate) fn end(&mut self, env: &mut Environment, members: &mut [Member]) {
         self.is_over = true;
         env.parameters.calm();

@@ -3,13 +3,13 @@
 use crate::parameters::RunParameters;
 use crate::rng::SeededRng;
 
-/// The links between all nodes, by place.
+/// The links between all nodes, by index.
 #[derive(Debug)]
 pub(crate) struct Network {
     nodes: usize,
     /// Whether a link is cut, at `from * nodes + to`.
     cut: Vec<bool>,
-    /// Connections, by the lower and the higher place.
+    /// Connections, by the lower and the higher index.
     sessions: Vec<Option<u64>>,
     /// The connections as the nodes know them, by node and peer.
     believed: Vec<Option<u64>>,
@@ -25,7 +25,7 @@ pub(crate) struct Network {
     stragglers: u64,
 }
 
-/// The fate of a message.
+/// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
     /// Arrives after the given microseconds.
@@ -104,7 +104,7 @@ impl Network {
         }
     }
 
-    /// Draws the fate of a message on the control lane.
+    /// Draws the outcome of a message on the control lane.
     pub(crate) fn control(&mut self, parameters: &RunParameters, from: usize, to: usize) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;
@@ -132,7 +132,7 @@ impl Network {
         self.stragglers
     }
 
-    /// Draws the fate of `bytes` on the bulk lane; `now` is in microseconds.
+    /// Draws the outcome of `bytes` on the bulk lane; `now` is in microseconds.
     pub(crate) fn bulk(&mut self, parameters: &RunParameters, now: u64, from: usize, to: usize, bytes: u64) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;

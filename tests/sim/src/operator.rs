@@ -1,4 +1,4 @@
-//! The operator of a world's bucket, and the faults that strike the bucket at a moment.
+//! The operator of a run's bucket, and the faults that strike the bucket at a moment.
 
 use blockraft_catalog::tiering::{BucketTier, TierPhase};
 use blockraft_node_core::packs::layout::MANIFESTS;
@@ -10,7 +10,7 @@ use crate::environment::{Bucket, Environment};
 use crate::event_queue::EventKind;
 use crate::member::Member;
 
-/// Draws a request for the bucket's state, and a fault. The visits end with the trouble.
+/// Draws a request for the bucket's state, and a fault. The visits end with the fault phase.
 pub(crate) fn visit(env: &mut Environment, members: &[Member]) {
     let now = env.now;
     let is_over = env.parameters.fault_duration < env.now.0;
@@ -74,10 +74,10 @@ pub(crate) fn discard_recovery(env: &mut Environment) {
     }
 }
 
-/// The visits at which an heir takes over the folder.
+/// The visits at which another cluster takes over the prefix.
 const TAKEOVERS_PERMILLE: u64 = 100;
 
-/// The visits at which the heir gives the folder back.
+/// The visits at which that cluster gives the prefix back.
 const RETURNS_PERMILLE: u64 = 400;
 
 const OUTAGE_MICROS_MAX: u64 = 1_500_000;

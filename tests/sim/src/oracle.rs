@@ -45,13 +45,13 @@ pub(crate) struct Oracle {
     promises: AcknowledgedPins,
     pub(crate) tenancy: Tenancy,
     pub(crate) references: References,
-    /// The outcomes of graph commands, by the entry and the number in the entry.
+    /// The outcomes of DAG commands, by the entry and the number in the entry.
     dag_outcomes: BTreeMap<(LogIndex, u32), DagOutcome>,
     /// The situations of gradual pins that are not counted yet.
     pub(crate) coverage: Vec<CoveragePoint>,
     /// The entries of each MFS root that is not checked yet.
     pub(crate) mfs_entries: Vec<Vec<DagNodeId>>,
-    /// The first collection by age: from then on, rows are renewed for imports.
+    /// The first garbage collection by age: from then on, rows are renewed for imports.
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
     relied_on: BTreeSet<(ImportId, Multihash)>,
@@ -178,7 +178,7 @@ impl Oracle {
         Ok(news)
     }
 
-    /// Adds the next entry. For commands in sessions, the member's outcomes are judged first.
+    /// Adds the next entry. For commands in sessions, the member's outcomes are checked first.
     fn extend(&mut self, node: usize, entry: &Entry, said: &[RecordedOutcome]) -> Verdict {
         let position = entry.head.position;
         let requests = match &entry.head.kind {
@@ -272,7 +272,7 @@ impl Oracle {
                 DagOutcome::Renewed
             }
             DagCommand::CollectOlder { names, before } => self.collect(position, names, *before)?,
-            // The bucket has its own judge, and changes no row.
+            // The bucket has its own checker, and changes no row.
             DagCommand::Cold(_) => return Ok(()),
             _ => return Err((Invariant::StateMachineSafety, format!("{position} has a command that no client sent"))),
         };
@@ -416,7 +416,7 @@ impl Oracle {
         &self.dag.gradual
     }
 
-    /// Whether a pin would miss the block or the links of a vertex.
+    /// Whether a pin would miss the block or the links of a DAG node.
     pub(crate) fn lacks(&self, dag_node: DagNodeId, mode: PinMode) -> bool {
         self.dag.lacks(&self.catalog, dag_node, mode)
     }
@@ -426,7 +426,7 @@ impl Oracle {
         core::mem::take(&mut self.coverage)
     }
 
-    /// Judges the answer about the graph command `number` of the entry at `position`.
+    /// Checks the response about the DAG command `number` of the entry at `position`.
     pub(crate) fn check_dag_response(&self, position: Position, number: u32, said: DagOutcome) -> Verdict {
         let Some(known) = self.dag_outcomes.get(&(position.index, number)) else { return Ok(()) };
         demand(*known == said, Invariant::WritesAreTrue, || {
@@ -434,7 +434,7 @@ impl Oracle {
         })
     }
 
-    /// Judges a member's outcomes of the graph commands in an applied entry.
+    /// Checks a member's outcomes of the DAG commands in an applied entry.
     pub(crate) fn check_dag_outcomes(&self, node: usize, position: Position, outcomes: &[AnyOutcome]) -> Verdict {
         for (number, outcome) in (0..).zip(outcomes) {
             if let AnyOutcome::Dag(said) = outcome {
@@ -533,7 +533,7 @@ impl Oracle {
         prefix.map(|entry| (entry.position, entry.chain)).collect()
     }
 
-    /// Judges a snapshot installed by a member: its position must be in the committed history.
+    /// Checks a snapshot installed by a member: its position must be in the committed history.
     pub(crate) fn check_installed(&self, node: usize, position: Position, chain: ChainDigest) -> Verdict {
         let offset = (position.index.0 as usize).checked_sub(1);
         let known = offset.and_then(|offset| self.committed.get(offset)).map(|known| (known.position, known.chain));
@@ -547,20 +547,20 @@ impl Oracle {
         self.committed.len()
     }
 
-    /// Notes an answer as of `index`.
+    /// Notes a response as of `index`.
     pub(crate) fn acknowledge(&mut self, now: Time, index: LogIndex) {
         if self.acknowledged.last().is_none_or(|(_, highest)| *highest < index) {
             self.acknowledged.push((now, index));
         }
     }
 
-    /// The highest index of any answer before `moment`.
+    /// The highest index of any response before `moment`.
     pub(crate) fn acknowledged_before(&self, moment: Time) -> LogIndex {
         let before = self.acknowledged.partition_point(|(at, _)| *at < moment);
         before.checked_sub(1).and_then(|last| self.acknowledged.get(last)).map_or(LogIndex::ZERO, |(_, index)| *index)
     }
 
-    /// The highest index of any answer so far.
+    /// The highest index of any response so far.
     pub(crate) fn min_index(&self) -> LogIndex {
         self.acknowledged.last().map_or(LogIndex::ZERO, |(_, index)| *index)
     }

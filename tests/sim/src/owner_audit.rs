@@ -10,7 +10,7 @@ use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::pin_audit::unreadable;
 
-/// Judges a catalog that has applied all entries.
+/// Checks a catalog that has applied all entries.
 pub(crate) fn check_owners(oracle: &Oracle, rows: &KeeperCatalog) -> Verdict {
     for (id, pin) in oracle.pins().all() {
         let found = rows.gradual_pin(id).map_err(unreadable)?.value.map(|it| (it.owner, it.phase, it.expires));
@@ -36,7 +36,7 @@ fn check_usage(oracle: &Oracle, rows: &KeeperCatalog, owner: &Owner) -> Verdict 
         sizes.insert(id, rows.gradual_pin(&id).map_err(unreadable)?.value.map_or(0, |pin| pin.bytes));
     }
     let recorded = oracle.accounts().uploaded(owner) + pinned(owner, oracle.pins(), None, |id| sizes[&id]);
-    // Without a quota, sizes are exact only after their measurement, which the end of a world demands.
+    // Without a quota, sizes are exact only after their measurement, which the end of a run demands.
     let expected = Some((sizes.len() as u64, oracle.tenancy.usage.get(owner).copied().unwrap_or(recorded)));
     let found = rows.owner(owner).map_err(unreadable)?.value.map(|it| (it.usage.pins, it.usage.bytes()));
     demand(found == expected, Invariant::UsageIsTrue, || {

@@ -1,6 +1,6 @@
-//! The parameters drawn from a seed: cluster size, faults, bounds and delays.
+//! The parameters drawn from a seed: cluster size, faults, limits and delays.
 //!
-//! Every seed has its own mix of faults (swarm testing, Groce et al. 2012): with all faults at once, a world hides the
+//! Every seed has its own mix of faults (swarm testing, Groce et al. 2012): with all faults at once, a run hides the
 //! bugs that need some part to work.
 
 use blockraft_catalog::SessionLimits;
@@ -42,7 +42,7 @@ pub struct RunParameters {
     pub fault_duration: u64,
     /// The fault that strikes as often as all others together, if any.
     pub favourite: Option<Fault>,
-    /// Microseconds between two strokes of the nemesis.
+    /// Microseconds between two faults of the nemesis.
     pub strokes: Span,
     /// Microseconds of a tick on an exact clock.
     pub tick: u64,
@@ -52,7 +52,7 @@ pub struct RunParameters {
     pub replica: ReplicaOptions,
     /// Ticks from a loss of leadership until open proposals are given up as unknown.
     pub unknown_after_ticks: u64,
-    /// The bounds of the data plane.
+    /// The limits of the data plane.
     pub exchange: blockraft_node_core::payloads::ExchangeConfig,
     /// How long a message takes.
     pub latency: Span,
@@ -72,13 +72,13 @@ pub struct RunParameters {
     pub bulk_byte: u64,
     /// How long a sync of the log takes.
     pub log_sync: Span,
-    /// The founder with a slower log, if any, and the duration of its syncs.
+    /// The initial member with a slower log, if any, and the duration of its syncs.
     pub slow_log: Option<(usize, Span)>,
     /// How long a write of a block takes.
     pub store_write: Span,
     /// How long a lookup in a store takes.
     pub store_read: Span,
-    /// How long a batch waits for room for its next block, the read included.
+    /// How long a batch waits for capacity for its next block, the read included.
     pub batch_read: Span,
     /// How long hashing, catalog scans and other blocking work take.
     pub blocking: Span,
@@ -88,13 +88,13 @@ pub struct RunParameters {
     pub session: Span,
     /// How long a node is down.
     pub downtime: Span,
-    /// The capacity of a block store that is short of room, in bytes.
+    /// The capacity of a block store that is short of space, in bytes.
     pub store_bytes: u64,
-    /// How many clients there are, besides the clients of gradual pins that some worlds have.
+    /// How many clients there are, besides the clients of gradual pins that some runs have.
     pub clients: usize,
     /// How long a client waits between two requests.
     pub think: Span,
-    /// How long a client waits for an answer.
+    /// How long a client waits for a response.
     pub timeout: u64,
     /// The longest block that may ride in the log.
     pub inline_bytes_max: u32,
@@ -124,7 +124,7 @@ pub struct Mix {
 }
 
 impl RunParameters {
-    /// Draws the weather of `seed`, as far as `limits` allow.
+    /// Draws the parameters of `seed`, as far as `limits` allow.
     #[must_use]
     pub fn draw(seed: u64, limits: &Limits) -> Self {
         let rng = &mut SeededRng::new(seed, 1);
@@ -133,7 +133,7 @@ impl RunParameters {
         // Most runs have few kinds of faults, some have many.
         let density = rng.pick(&[80, 200, 400, 650]).unwrap_or(200);
         let mut faults = Faults::NONE;
-        // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
+        // Operator errors come from a random sequence of their own, so that other draws don't shift.
         let operators = &mut SeededRng::new(seed, 12);
         let is_drawn_here = |fault: &Fault| {
             !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering | Fault::InterruptedUploads)
@@ -172,7 +172,7 @@ impl RunParameters {
         let many = &mut SeededRng::new(seed, 10);
         let surveys = many.between(0, 150);
         let batch_read_max = many.pick(&[1_000, 50_000, 400_000]).unwrap_or(1_000);
-        // In some worlds strokes come so fast that leaders fail before they commit.
+        // In some runs faults come so fast that leaders fail before they commit.
         let haste = rng.pick(&[120_000, 300_000, 900_000]).unwrap_or(900_000);
         let mut parameters = Self {
             nodes,
@@ -231,7 +231,7 @@ impl RunParameters {
         parameters
     }
 
-    /// Puts members far apart or slows their disks in some worlds, for the whole run: [`calm`](Self::calm) keeps the
+    /// Puts members far apart or slows their disks in some runs, from start to end: [`calm`](Self::calm) keeps the
     /// minima.
     fn settle(&mut self, rng: &mut SeededRng) {
         let distance = rng.between(5_000, FAR_MICROS);
@@ -250,7 +250,7 @@ impl RunParameters {
         }
         let response_time = 2 * self.latency.max + self.log_sync.max;
         let ticks = response_time.div_ceil(self.tick);
-        // Production waits seconds for payloads and sends a thousand rows at a time, so the drawn bounds would be too
+        // Production waits seconds for payloads and sends a thousand rows at a time, so the drawn limits would be too
         // tight.
         let exchange = &mut self.exchange;
         exchange.fetch_ticks_max = exchange.fetch_ticks_max.max(3 * ticks);
@@ -272,7 +272,7 @@ impl RunParameters {
         exchange.pinned_payload_bytes_max *= LONG_LINE as u64;
         self.timeout = self.timeout.max(12 * response_time);
         self.think = Span { min: self.think.min, max: self.think.max + response_time };
-        // Election timeouts adapt to answers several times as long, but not to any delay.
+        // Election timeouts adapt to responses that take several times as long, but not to any delay.
         let least = u32::try_from(ticks / 3).unwrap_or(u32::MAX);
         self.set_options(|options| {
             options.election_ticks_max = options.election_ticks_max.max(least);
@@ -357,7 +357,7 @@ impl RunParameters {
         self.slow_log.filter(|(slow, _)| *slow == node_index).map_or(self.log_sync, |(_, span)| span)
     }
 
-    /// The number of places, spares included.
+    /// The number of node slots, spares included.
     #[must_use]
     pub const fn node_slots(&self) -> usize {
         self.nodes + self.spares
@@ -376,16 +376,16 @@ impl RunParameters {
     }
 }
 
-/// The highest number of nodes in any world.
+/// The highest number of nodes in any run.
 const NODE_SLOTS_MAX: usize = 10;
 
-/// The longest latency between two members of any world, in a single direction.
+/// The longest latency between two members of any run, in a single direction.
 const FAR_MICROS: u64 = 150_000;
 
-/// The slowest sync of any world.
+/// The slowest sync of any run.
 const SLOW_SYNC_MICROS: u64 = 250_000;
 
-/// The factor for bounds on transfers in worlds with long delays.
+/// The factor for transfer limits in runs with long delays.
 const LONG_LINE: usize = 20;
 
 /// About the size of an entry with one put.
@@ -421,8 +421,8 @@ fn options(rng: &mut SeededRng) -> (Options, u64) {
     (options, rng.between(5, 60))
 }
 
-/// Draws a policy with short logs, so that a node absent for a while needs a snapshot; some worlds keep entries for
-/// slow members.
+/// Draws a policy with short logs, so that a node absent for a while needs a snapshot; some runs keep entries for slow
+/// members.
 fn compaction(rng: &mut SeededRng) -> CompactionPolicy {
     let entries_max = rng.between(2, 60);
     let bytes_max = rng.between(300, 9_000);
@@ -437,13 +437,13 @@ fn compaction(rng: &mut SeededRng) -> CompactionPolicy {
     }
 }
 
-/// Draws session limits: in most worlds sessions expire, because of their number or their outcomes.
+/// Draws session limits: in most runs sessions expire, because of their number or their outcomes.
 fn session_limits(rng: &mut SeededRng) -> SessionLimits {
     let drawn = SessionLimits { sessions_max: rng.between(1, 6) as usize, outcomes_max: rng.between(1, 16) as usize };
     if rng.permille(600) { drawn } else { SessionLimits::FORMAT }
 }
 
-/// Draws bounds so small that runs reach them.
+/// Draws limits so small that runs reach them.
 fn bounds(rng: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
     let put_ticks_max = rng.between(20, 80);
     let push_ticks_max = rng.between(4, 20);

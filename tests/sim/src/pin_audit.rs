@@ -1,4 +1,4 @@
-//! The gradual pins of a replica, and the laws that they obey whatever the order of their steps.
+//! The gradual pins of a replica, and the invariants that they obey whatever the order of their steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use blockraft_catalog::{
 use crate::invariant::{Invariant, Verdict, demand};
 use crate::pins::{PinPicture, PinRequest};
 
-/// The records of gradual pins in a catalog. The few pins of a world fit into one page.
+/// The records of gradual pins in a catalog. The few pins of a run fit into one page.
 #[derive(Debug, Default)]
 pub(crate) struct PinAudit {
     pins: BTreeMap<PinId, GradualPin>,
@@ -46,7 +46,7 @@ impl PinAudit {
         }
     }
 
-    /// Reads the pins of a catalog, and judges them.
+    /// Reads the pins of a catalog, and checks them.
     pub(crate) fn checked<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Invariant, String)> {
         let audit = Self::of(rows).map_err(unreadable)?;
         for (id, held) in &audit.holds {
@@ -60,7 +60,7 @@ impl PinAudit {
         Ok(audit)
     }
 
-    /// Demands that the root of the folders has its complete pin.
+    /// Demands that the MFS root has its complete pin.
     pub(crate) fn check_mfs<T: Table>(rows: &CatalogReader<T>) -> Verdict {
         let reference = rows.reference(&Label::mfs_reference()).map_err(unreadable)?.value;
         let Some(root) = reference.and_then(|reference| DagNodeId::of(&reference.target.0)) else { return Ok(()) };
@@ -96,7 +96,7 @@ impl PinAudit {
         self.pins.iter().map(|(id, pin)| (*id, picture(id, pin))).collect()
     }
 
-    /// Walks the graph below a complete pin.
+    /// Walks the DAG below a complete pin.
     fn check_complete<T: Table>(&self, rows: &CatalogReader<T>, id: PinId, pin: &GradualPin) -> Verdict {
         let mut met = BTreeSet::from([pin.root]);
         let mut ahead = vec![pin.root];

@@ -14,9 +14,9 @@ use crate::oracle::{Oracle, Presence};
 use crate::pins::Pin;
 use crate::rng::SeededRng;
 
-/// The client of gradual pins. It sees the committed pins, so it goes on after any lost answer.
+/// The client of gradual pins. It sees the committed pins, so it continues after any lost response.
 ///
-/// Its graphs consist of the blocks of other clients, who delete them and pin them too.
+/// Its DAGs consist of the blocks of other clients, who delete them and pin them too.
 #[derive(Clone, Debug)]
 pub(crate) struct Pinner {
     rng: SeededRng,
@@ -91,7 +91,7 @@ impl Pinner {
         if oracle.presence(&parent.multihash) == Presence::Absent {
             return Some(ClientOperation::Put(blocks[index].clone(), None));
         }
-        // Links lead to older blocks, so graphs have no circles. A block may be met under both codecs.
+        // Links lead to older blocks, so the links form no cycles. A block may be met under both codecs.
         let mut links = Vec::new();
         for _ in 0..self.rng.between(1, 4) {
             let codec = if self.rng.permille(200) { Codec::DAG_CBOR } else { Codec::RAW };
@@ -100,7 +100,7 @@ impl Pinner {
         Some(ClientOperation::Command(Command::Link { parent, links: DagLinks::new(links).unwrap_or_default() }))
     }
 
-    /// Draws a collection of blocks that a pin holds, wants or has given back.
+    /// Draws a garbage collection of blocks that a pin holds, wants or has given back.
     fn collect(&mut self, pin: &Pin) -> DagCommand {
         let near: Vec<DagNodeId> =
             pin.wanted().chain(pin.held.iter().copied()).chain([pin.request.root.dag_node()]).collect();

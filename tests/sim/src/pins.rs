@@ -1,6 +1,6 @@
 //! Gradual pins as every replica must have them.
 //!
-//! The model keeps sets of vertices, where a catalog has records and counts them.
+//! The model keeps sets of DAG nodes, where a catalog has records and counts them.
 
 mod pin;
 mod sharing;
@@ -24,7 +24,7 @@ pub(crate) struct Pins {
     shares: Shares,
     /// The pin that ended last.
     released: Option<PinId>,
-    /// The pin of the folders' root, which no command releases.
+    /// The pin of the MFS root, which no command releases.
     pub(crate) of_mfs: Option<PinId>,
     pub(crate) knows_upkeep: bool,
     pub(crate) knows_hosting: bool,
@@ -105,7 +105,7 @@ impl Pins {
         !self.all.is_empty() || self.released.is_some()
     }
 
-    /// The held blocks: each block once for every pin with a private hold, and for every shared vertex.
+    /// The held blocks: each block once for every pin with a private hold, and for every shared DAG node.
     pub(crate) fn held(&self) -> impl Iterator<Item = Multihash> {
         self.all.values().flat_map(Pin::blocks).chain(self.shares.held.keys().map(|dag_node| dag_node.multihash))
     }
@@ -170,7 +170,8 @@ impl Pins {
         DagOutcome::PinReleasing
     }
 
-    /// Does a step. `below` gives the links that a pin follows from a vertex, or `None` if block or links are missing.
+    /// Does a step. `below` gives the links that a pin follows from a DAG node, or `None` if block or links are
+    /// missing.
     pub(crate) fn advance(
         &mut self,
         id: PinId,

@@ -7,7 +7,7 @@ use blockraft_catalog::{PinId, PinPhase};
 use crate::invariant::{Invariant, Verdict, demand};
 use crate::pins::Pins;
 
-/// Acknowledgements and removals. An answer may reach its client after the pin is gone, so the order doesn't count.
+/// Acknowledgements and removals. A response may reach its client after the pin is gone, so the order doesn't count.
 #[derive(Clone, Debug)]
 pub(crate) struct AcknowledgedPins {
     acknowledged: BTreeSet<PinId>,

@@ -106,7 +106,7 @@ impl ReplicaChecks {
         self.check_copies(env, "after a snapshot");
     }
 
-    /// Judges the gradual pins of the catalog, and meets `half_done` if a pin is half done.
+    /// Checks the gradual pins of the catalog, and meets `half_done` if a pin is half done.
     pub(crate) fn audit_pins(&self, env: &mut Environment, half_done: Option<CoveragePoint>) {
         if !env.oracle.pins().is_used() {
             return;

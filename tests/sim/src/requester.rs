@@ -1,6 +1,6 @@
 //! A client that requests and removes the same pins as other clients.
 //!
-//! Production's course chooses the steps of a request.
+//! Production's `PinMachine` chooses the steps of a request.
 
 use std::collections::VecDeque;
 
@@ -26,7 +26,7 @@ pub(crate) struct Requester {
     /// Writes that come before the next step of the attempt.
     tasks: VecDeque<ClientOperation>,
     attempt: Option<Attempt>,
-    /// The write that is repeated, in the same turn, until its outcome is known.
+    /// The write that is repeated, with the same request id, until its outcome is known.
     sent: Option<ClientOperation>,
 }
 
@@ -68,7 +68,7 @@ impl Requester {
         self.sent.insert(wanted).clone()
     }
 
-    /// Takes the end of a write, and judges a pin that is acknowledged by it.
+    /// Takes the end of a write, and checks a pin that is acknowledged by it.
     pub(crate) fn hear(&mut self, end: End, oracle: &mut Oracle) -> Verdict {
         let is_lost = matches!(self.sent, Some(ClientOperation::Request(..))) && self.rng.permille(150);
         if is_lost || matches!(end, End::Unknown | End::NothingHappened) {
@@ -103,7 +103,7 @@ impl Requester {
         }
     }
 
-    /// Tells the course the outcome of its step.
+    /// Tells the pin machine the outcome of its step.
     fn go_on(&mut self, outcome: DagOutcome, oracle: &mut Oracle) -> Verdict {
         let Some(Attempt { dag, request, machine, step }) = &mut self.attempt else { return Ok(()) };
         let (pin, next) = match *step {
@@ -162,11 +162,11 @@ impl Requester {
         let mut pins: Vec<PinId> = oracle.pins().all().keys().copied().collect();
         let NewPin { root, mode, name, notes, .. } = dag.draw_pin(rng);
         Some(match rng.below(20) {
-            // Earlier releases set pins without a spelling.
+            // Earlier releases set pins without a CID version.
             0 => ClientOperation::Command(Command::Pin { root: root.dag_node(), mode }),
             1 => ClientOperation::Dag(DagCommand::OpenPin { root: root.dag_node(), mode, name, notes }),
             2 => {
-                // The judge takes the command for the keeper's if an order has named the old pin.
+                // The checker takes the command for the keeper's if a pin request has named the old pin.
                 pins.retain(|pin| oracle.pins().all()[pin].request.notes.replaced_pin().is_none());
                 ClientOperation::Request(
                     RequestCommand::ReplacePin { old: rng.pick(&pins)?, new: rng.pick(&pins)? },

@@ -5,7 +5,7 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// SplitMix64 (Steele, Lea and Flood 2014).
 ///
-/// Every part of a world has its own sequence, so an additional draw in a part doesn't shift the draws of others.
+/// Every part of a run has its own sequence, so an additional draw in a part doesn't shift the draws of others.
 #[derive(Clone, Debug)]
 pub struct SeededRng(SplitMix64);
 

@@ -1,4 +1,4 @@
-//! Runs a single seed: trouble under load, a quorum alone, all nodes healed, every block read.
+//! Runs a single seed: faults under load, a quorum alone, all nodes healed, every block read.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -42,13 +42,13 @@ pub struct Report {
     pub micros: u64,
     /// How many entries were committed.
     pub committed: u64,
-    /// How many requests were answered.
+    /// How many requests got a response.
     pub responses: u64,
     /// How often each fault struck, in the order of [`Fault::ALL`].
     pub struck: Vec<u64>,
     /// The situations met.
     pub coverage: Coverage,
-    /// The broken law, if any.
+    /// The broken invariant, if any.
     pub violation: Option<Violation>,
     /// The text of the trace, if requested.
     pub lines: Vec<String>,
@@ -133,7 +133,7 @@ fn add_features(simulation: &mut Simulation, seed: u64, limits: &Limits, bucket_
 }
 
 fn report(mut simulation: Simulation, seed: u64) -> Report {
-    // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
+    // A panic in a node is a violation like any other. Afterwards the simulation is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut simulation, seed)));
     let violation = match result {
         Ok(result) => result.err(),
@@ -185,7 +185,7 @@ fn quorum_alone(simulation: &mut Simulation, rng: &mut SeededRng) -> Result<(), 
     let mut node_indices: Vec<usize> =
         (0..members.len()).filter(|node_index| members[*node_index].is_living()).collect();
     rng.shuffle(&mut node_indices);
-    // Nodes with rotted copies are held back first: whole copies must be among the nodes that go on.
+    // Nodes with rotted copies are held back first: whole copies must be among the nodes that continue.
     let rotting = nemesis.rotting().to_vec();
     node_indices.sort_by_key(|node_index| !rotting.contains(node_index));
     let mut alone: Vec<usize> = Vec::new();
@@ -404,5 +404,5 @@ const PROBE_MICROS: u64 = 150_000;
 /// The request timeouts that a shutdown may wait for: one to save to the bucket, and one to finish requests.
 const SHUTDOWN_TIMEOUTS: u64 = 2;
 
-/// How often an unanswered read is tried.
+/// How often a read without a response is tried.
 const READ_TRIES: usize = 4;

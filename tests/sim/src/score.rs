@@ -1,4 +1,4 @@
-//! How long each known mistake goes unnoticed.
+//! How long each listed mutation goes unnoticed.
 
 use std::time::Duration;
 
@@ -9,42 +9,42 @@ use crate::mutation_list::Mutation;
 use crate::run::run;
 use crate::trace::Lines;
 
-/// The result of a search for a planted mistake.
+/// The result of a search for a mutation.
 #[derive(Clone, Debug)]
 pub struct Score {
-    /// The mistake.
+    /// The mutation.
     pub mutation: Mutation,
-    /// How many worlds ran with the mistake.
+    /// How many seeds ran with the mutation.
     pub seeds: u64,
     /// The duration of the search.
     pub took: Duration,
-    /// Whether a law noticed the mistake.
+    /// Whether an invariant noticed the mutation.
     pub verdict: Verdict,
 }
 
-/// Whether a mistake was noticed.
+/// Whether a mutation was noticed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The seed breaks a law with the mistake, and none without.
+    /// The seed breaks an invariant with the mutation, and none without.
     Caught {
         /// The seed.
         seed: u64,
-        /// The law.
+        /// The invariant.
         invariant: Invariant,
     },
-    /// The seed breaks a law without the mistake too, so it proves nothing.
+    /// The seed breaks an invariant without the mutation too, so it proves nothing.
     FailsAnyway {
         /// The seed.
         seed: u64,
-        /// The breach without the mistake.
+        /// The violation without the mutation.
         violation: Violation,
     },
-    /// All laws held.
+    /// All invariants held.
     Missed,
 }
 
 impl Score {
-    /// Runs the worlds of `campaign` with the mistake until a law is broken.
+    /// Runs the seeds of `campaign` with the mutation until an invariant is broken.
     #[must_use]
     pub fn of(mutation: Mutation, campaign: Campaign) -> Self {
         let limits = campaign.limits;

@@ -1,4 +1,4 @@
-//! A client's session: its writes and their answers.
+//! A client's session: its writes and their responses.
 
 use std::collections::VecDeque;
 
@@ -14,11 +14,11 @@ use crate::rng::SeededRng;
 
 /// An open session of a client, with a single write under way at a time.
 ///
-/// Some answered writes are remembered, to be repeated.
+/// Some completed writes are remembered, to be repeated.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
     sequencer: RequestSequencer,
-    /// Oldest first. Only the newest write may lack an answer.
+    /// Oldest first. Only the newest write may lack a response.
     writes: VecDeque<Write>,
     writes_max: usize,
     /// The write of the current request.
@@ -31,7 +31,7 @@ pub(crate) struct Session {
 struct Write {
     sequence: Sequence,
     wanted: ClientOperation,
-    /// The highest index of any answer before the write's first request.
+    /// The highest index of any response before the write's first request.
     min_index: LogIndex,
     response: Option<RecordedOutcome>,
     /// Whether the write may have been carried out already.
@@ -69,7 +69,7 @@ impl Session {
         self.ask(sequence)
     }
 
-    /// Repeats the unanswered write, or else a drawn answered write.
+    /// Repeats the pending write, or else a randomly drawn completed write.
     pub(crate) fn again(&mut self, rng: &mut SeededRng) -> Option<ClientOperation> {
         let open = self.writes.back().filter(|write| write.response.is_none());
         let index = rng.below(self.writes.len() as u64) as usize;
@@ -77,7 +77,7 @@ impl Session {
         Some(self.ask(sequence))
     }
 
-    /// Gives up the unanswered write.
+    /// Gives up the pending write.
     pub(crate) fn give_up(&mut self) {
         if self.is_open() {
             self.writes.pop_back().into_iter().for_each(|write| self.sequencer.end(write.sequence));
@@ -95,7 +95,8 @@ impl Session {
         write.wanted.clone().with_request_id(self.sequencer.request_id(sequence))
     }
 
-    /// Judges the end of the current request: a write is carried out at most once, and later answers repeat the first.
+    /// Checks the end of the current request: a write is carried out at most once, and later responses repeat the
+    /// first.
     pub(crate) fn hear(&mut self, end: End, oracle: &Oracle) -> Verdict {
         let Some(asked) = self.asking.take() else { return Ok(()) };
         let request_id = self.sequencer.request_id(asked);

@@ -1,6 +1,6 @@
-//! Catch-ups with lasting trouble: a disk that stays small, and blocks without a good copy.
+//! Catch-ups with lasting faults: a disk that stays small, and blocks without a good copy.
 //!
-//! The worlds of a campaign end all trouble before they demand progress. Each scenario here panics if it fails.
+//! The runs of a campaign end all faults before they demand progress. Each scenario here panics if it fails.
 
 use blockraft_blocks::{Block, HashCode};
 
@@ -54,7 +54,7 @@ fn holds(simulation: &Simulation, node_index: usize, mut numbers: core::ops::Ran
     numbers.all(|number| simulation.members[node_index].blocks.has_whole(block(number).multihash()))
 }
 
-/// A follower with room for 12 of 20 blocks.
+/// A follower with space for 12 of 20 blocks.
 fn overfill(simulation: &mut Simulation) -> usize {
     let small = (leader(simulation).expect("a leader") + 1) % 3;
     simulation.members[small].blocks.set_bytes_max(Some(12 * BLOCK_BYTES));
@@ -101,7 +101,7 @@ pub fn too_small_follower() {
     });
 }
 
-/// A join under writes passes rotten blocks and waits for a member that is away.
+/// A join under writes passes rotten blocks and waits for a member that is down.
 pub fn join_with_rotten_blocks() {
     for seed in 0..SEEDS {
         simulate(seed, |mut simulation, mut rng| {

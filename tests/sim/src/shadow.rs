@@ -1,4 +1,4 @@
-//! The world's copies of all logs: the entries handed to the disk, and the durable part.
+//! The simulator's copies of all logs: the entries handed to the disk, and the durable part.
 
 use std::collections::BTreeMap;
 
@@ -212,7 +212,7 @@ impl Shadows {
         !self.members[node].forgotten.is_empty()
     }
 
-    /// Judges a member's claim to hold all promised entries again.
+    /// Checks a member's claim to hold all promised entries again.
     pub(crate) fn recovered(&mut self, node: usize, committed: &[(Position, ChainDigest)]) -> Verdict {
         let member = &mut self.members[node];
         let forgotten = core::mem::take(&mut member.forgotten);
@@ -231,7 +231,7 @@ impl Shadows {
         member.anchor = member.anchor.max(through);
     }
 
-    /// Judges the state that a member finds at its start.
+    /// Checks the state that a member finds at its start.
     pub(crate) fn found(&mut self, node: usize, state: &LogState, committed: &[(Position, ChainDigest)]) -> Verdict {
         demand(state.lost_tail.is_none() || self.is_recovering(node), Invariant::Recovery, || {
             format!("node {} misses {:?}, and had lost nothing", node + 1, state.lost_tail)
@@ -249,7 +249,7 @@ impl Shadows {
         })
     }
 
-    /// Judges a member's leadership of `term`.
+    /// Checks a member's leadership of `term`.
     pub(crate) fn leads(&mut self, node: usize, term: Term) -> Verdict {
         let leader = *self.leaders.entry(term).or_insert(node);
         demand(leader == node, Invariant::OneLeaderPerTerm, || {
@@ -360,7 +360,7 @@ impl Shadows {
         at(&member.durable, index)
     }
 
-    /// Judges a message: its promises must be durable.
+    /// Checks a message: its promises must be durable.
     pub(crate) fn sent(&self, node: usize, to: NodeId, message: &Message) -> Verdict {
         let member = &self.members[node];
         let HardState { term: durable_term, voted_for } = member.hard_state;

@@ -1,4 +1,4 @@
-//! A graph that several clients pin at the same time, and the requests about it.
+//! A DAG that several clients pin at the same time, and the requests about it.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
@@ -10,7 +10,7 @@ use blockraft_types::LogIndex;
 
 use crate::rng::SeededRng;
 
-/// A dag-pb root, whose CID has two spellings, above a leaf.
+/// A dag-pb root, whose CID has two versions, above a leaf.
 ///
 /// Every draw has a favourite, so that many requests share a pin.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct SharedDag {
 }
 
 impl SharedDag {
-    /// The graph in use after so many entries. Graphs change, so that blocks are missing again.
+    /// The DAG in use after so many entries. DAGs change, so that blocks are missing again.
     pub(crate) fn after(entries: usize) -> Self {
         let leaf = Block::hash(HashCode::Sha2_256, format!("leaf of graph {}", entries / ENTRIES_PER_DAG));
         Self { root: file_above(&[DagNodeId { multihash: *leaf.multihash(), codec: Codec::RAW }]), leaf }

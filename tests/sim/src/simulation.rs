@@ -1,4 +1,4 @@
-//! Whole nodes in a single thread, judged after every event.
+//! Whole nodes in a single thread, checked after every event.
 
 use blockraft_types::NodeId;
 
@@ -27,13 +27,13 @@ pub(crate) struct Simulation {
     pub(crate) members: Vec<Member>,
     pub(crate) clients: Clients,
     pub(crate) nemesis: Nemesis,
-    /// The late founder, until its first start.
+    /// The late initial member, until its first start.
     awaited: Option<usize>,
     executor: Executor,
 }
 
 impl Simulation {
-    /// Lets `script` drive a new world, in virtual time.
+    /// Lets `script` drive a new simulation, in virtual time.
     pub(crate) fn simulate<T>(seed: u64, parameters: RunParameters, lines: Lines, script: impl FnOnce(Self) -> T) -> T {
         let simulation = Self::new(seed, parameters, lines);
         let runtime = simulation.executor.handle();
@@ -71,7 +71,7 @@ impl Simulation {
     /// Runs events until `end`, or until `enough` returns `true`; returns whether `enough` did.
     ///
     /// # Errors
-    /// The first breach of a law.
+    /// The first violation of an invariant.
     pub(crate) fn run(&mut self, end: Time, mut enough: impl FnMut(&mut Self) -> bool) -> Result<bool, Violation> {
         loop {
             if enough(self) {
@@ -96,7 +96,7 @@ impl Simulation {
     /// As [`run`](Self::run), until the request of `listener` ends.
     ///
     /// # Errors
-    /// The first breach of a law.
+    /// The first violation of an invariant.
     pub(crate) fn run_until_heard(&mut self, end: Time, listener: usize) -> Result<Option<End>, Violation> {
         self.clients.listen(listener);
         self.run(end, |simulation| simulation.clients.heard().is_some())?;
@@ -167,8 +167,8 @@ impl Simulation {
     }
 }
 
-/// Draws a founder that starts late, with its delay in microseconds; a group with a single founder can't begin without
-/// it.
+/// Draws an initial member that starts late, with its delay in microseconds; a group with a single initial member can't
+/// begin without it.
 fn late_initial_member(env: &mut Environment, rng: &mut SeededRng) -> Option<(usize, u64)> {
     let nodes = env.parameters.nodes;
     let fault_duration = env.parameters.fault_duration;

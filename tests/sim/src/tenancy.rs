@@ -1,4 +1,4 @@
-//! What the oracle remembers to judge authors, clocks and quotas.
+//! What the oracle remembers to check authors, clocks and quotas.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Judges that must reject wrong histories.
+//! The checkers must reject wrong histories.
 
 mod pins;
 mod upkeep;
@@ -231,7 +231,7 @@ fn a_later_request_does_not_excuse_a_refused_write_in_the_log() {
     assert_eq!(past.oracle.responded(&wanted, began, None).unwrap_err().0, Invariant::NotProposedNeverHappens);
 }
 
-/// The session opened by the entry at `opened`, with its first turn.
+/// The session opened by the entry at `opened`, with its first request id.
 fn first_request_id(opened: u64) -> (SessionId, RequestId) {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
     (session, RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) })

@@ -3,7 +3,7 @@
 use core::fmt;
 use core::ops::Add;
 
-/// A moment of a simulated world, in microseconds since the beginning.
+/// A moment of a simulation, in microseconds since the beginning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 

@@ -1,12 +1,12 @@
 //! `cargo xtask clients`: lets unmodified IPFS clients use a cluster, also while its leader is killed.
 //!
-//! Each client has two scripts: one calls everything and checks the answers, the other only stores. The leader is killed
-//! during both scripts; the client's own node goes on. Writes may stand still for a moment, but no answer may be wrong,
-//! and another node's gateway has to return everything acknowledged.
+//! Each client has two scripts: one calls everything and checks the responses, the other only stores. The leader is
+//! killed during both scripts; the client's own node keeps running. Writes may stand still for a moment, but no
+//! response may be wrong, and another node's gateway has to return everything acknowledged.
 //!
-//! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed. A table
-//! of command lines and gateway requests has to get the same answers from the nodes as from Kubo. In a swarm on loopback,
-//! Kubo's daemons are the nodes' peers.
+//! Kubo's own command line lists its options, works through nginx, and uploads while the leader is killed. A table of
+//! command lines and gateway requests has to get the same responses from the nodes as from Kubo. In a swarm on
+//! loopback, Kubo's daemons are the nodes' peers.
 //!
 //! If a client or tool can't be installed, a `skipped:` line says so, and the rest runs. Only the JavaScript clients
 //! need npm.
@@ -363,7 +363,7 @@ fn play(members: &mut Members, kit: &Kit, lineup: &Lineup, directory: &Path, row
     Ok(())
 }
 
-/// Lets Prometheus judge metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
+/// Lets Prometheus check metrics and alerts. A browser visits sites, and uses the web page while the leader is killed.
 fn watch(
     programs: &Programs,
     members: &mut Members,

@@ -1,16 +1,16 @@
 //! `cargo xtask cluster`: tests a cluster of processes with concurrent clients and seeded faults.
 //!
 //! While the clients work, nodes are killed, stopped and paused by a schedule that the seed decides. Then all faults
-//! are healed, every block is read from every node, and the history of the clients is judged. After a failure, the
+//! are healed, every block is read from every node, and the history of the clients is checked. After a failure, the
 //! output names the kept files, and the command that repeats the schedule. Processes and disks don't behave exactly the
-//! same again, but a recorded history can be judged again.
+//! same again, but a recorded history can be checked again.
 //!
 //! All runs share one stage, one nemesis and one outcome. The options choose the faults and one of two workloads
 //! (`plan.rs`): clients that race for blocks, or any set of features against a model. Only
 //! `--key-value`, `--raft-program`, `--block-program`, and `--bucket` alone, have stages of their own.
 //!
-//! A check that can't fail proves nothing, so there are controls: a run with a planted fault must fail because of that
-//! fault, not because of any other failure.
+//! A check that can't fail proves nothing, so there are controls: a run with an injected fault must fail because of
+//! that fault, not because of any other failure.
 
 mod blocks;
 mod bucket;
@@ -338,7 +338,7 @@ impl Cluster {
         }
     }
 
-    /// The course of every run: start, load under faults and upgrades, healing, judge.
+    /// The phases of every run: start, load under faults and upgrades, healing, checks.
     fn play(&self, plan: &Plan, stage: &mut Stage, program: PathBuf, outcome: &mut Outcome) -> Result<()> {
         stage.members.start_all()?;
         stage.members.level(LEVEL_TIME_MAX)?;

@@ -27,7 +27,7 @@ pub(crate) enum Direction {
 /// In each outage, transfers break with their next bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outage {
-    /// New requests get no answer.
+    /// New requests get no response.
     Cut,
     /// New requests get status 503.
     Busy,
@@ -36,7 +36,7 @@ pub(crate) enum Outage {
 /// The traffic of all connections. Bytes include the headers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
-    /// In HTTP/1.1, a request begins with the client's first bytes after an answer.
+    /// In HTTP/1.1, a request begins with the client's first bytes after a response.
     pub(crate) requests: u64,
     /// Requests that met an outage.
     pub(crate) failed: u64,
@@ -66,7 +66,8 @@ impl Proxy {
         Self::open(server, State { delay: DELAY, ..State::default() })
     }
 
-    /// For protocols without turns: every byte takes `latency` in each direction, and holds up no other.
+    /// For protocols that don't alternate between request and response: every byte takes `latency` in each direction,
+    /// and holds up no other.
     pub(crate) fn with_latency(server: SocketAddr, latency: Duration) -> Result<Self> {
         Self::open(server, State { latency, ..State::default() })
     }
@@ -185,7 +186,7 @@ impl Link {
                     Ok(time) => wait::pause(time),
                     Err(Outage::Busy) if is_request => {
                         from.write_all(BUSY)?;
-                        // Unread bytes would reset the connection before the client has the answer.
+                        // Unread bytes would reset the connection before the client has the response.
                         return io::copy(&mut from, &mut io::sink()).map(drop);
                     }
                     Err(Outage::Busy | Outage::Cut) => return Ok(()),

@@ -1,15 +1,15 @@
-//! Four judges of a history.
+//! Four checkers of a history.
 //!
-//! They share no code, so that a mistake in a judge doesn't hide a mistake of the store.
+//! They share no code, so that a bug in one checker doesn't hide a bug in the store.
 //!
-//! | judge | input | finds |
+//! | checker | input | finds |
 //! |---|---|---|
 //! | [`never_deleted`] | blocks without any attempted delete | an acknowledged block that is absent later |
-//! | [`linearizable`] | each block's writes and up-to-date answers, without their positions | any answer that no order of the operations explains |
+//! | [`linearizable`] | each block's writes and up-to-date responses, without their positions | any response that no order of the operations explains |
 //! | [`positions`] | only positions | outcomes that contradict the log, a log that contradicts time |
-//! | [`confirmed`] | the blocks and positions in answers to reads | a block that a client saw deleted and sees again; a client or a node taken back in time |
+//! | [`confirmed`] | the blocks and positions in responses to reads | a block that a client saw deleted and sees again; a client or a node taken back in time |
 //!
-//! Bytes that do not match their multihash are a violation in any answer. Operations with an unknown outcome stay
+//! Bytes that do not match their multihash are a violation in any response. Operations with an unknown outcome stay
 //! unknown: they excuse every effect that they may have had, at any later time.
 
 pub mod confirmed;

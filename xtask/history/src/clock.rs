@@ -21,7 +21,7 @@ impl Clock {
         Self { start: Instant::now(), start_unix, offset: Duration::ZERO }
     }
 
-    /// Starts a clock at `after_ns`, so that a continued history goes on after its last operation.
+    /// Starts a clock at `after_ns`, so that a continued history resumes after its last operation.
     #[must_use]
     pub fn continued(after_ns: u64) -> Self {
         Self { offset: Duration::from_nanos(after_ns), ..Self::start() }

@@ -1,7 +1,7 @@
 //! Records the block operations of clients on a running cluster, and checks that history for lost or wrong data.
 //!
-//! Layer 6. The crate uses the client and no server code, so a server bug can't hide in the checker. Its program is all
-//! that `cargo xtask demo` needs beside `blockraft`; `blockraft-load` has the same commands, and benchmarks too.
+//! The crate uses the client and no server code, so a server bug can't hide in the checker. Its program is all that
+//! `cargo xtask demo` needs beside `blockraft`; `blockraft-load` has the same commands, and benchmarks too.
 //!
 //! ```text
 //!   workload ┐                                   ┌ never_deleted

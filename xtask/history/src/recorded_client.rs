@@ -21,7 +21,7 @@ use crate::material::key;
 /// Which nodes a client may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Starts at one node, and goes on to others if necessary.
+    /// Starts at one node, and fails over to others if necessary.
     Any {
         /// The index of the first node among the members, modulo their number.
         first: usize,
@@ -39,10 +39,10 @@ pub struct RecordedClient {
     clock: Clock,
 }
 
-/// Loads the client folder inside a cluster's folder.
+/// Loads the client directory inside a cluster's directory.
 ///
 /// # Errors
-/// The client folder can't be read.
+/// The client directory can't be read.
 pub fn load(cluster: &Path) -> Result<ClientConfig> {
     let dir = cluster.join("client");
     ClientConfig::load(&dir).with_context(|| format!("can't use the client folder {}", dir.display()))
@@ -104,9 +104,9 @@ impl RecordedClient {
     pub async fn put_many(&self, blocks: &[Block]) -> Vec<Operation> {
         let invoked = self.clock.now_ns();
         let outcomes = self.client.put_many(blocks.to_vec(), OnUnknownOutcome::Resolve).await;
-        // Many requests ran at once, perhaps to several nodes, and the client doesn't report which node answered for a
+        // Many requests ran at once, perhaps to several nodes, and the client doesn't report which node responded for a
         // block. So each block is recorded without a node, and at the highest position of all requests, which every
-        // judge accepts.
+        // checker accepts.
         let position = self.client.position();
         let operation = |(block, outcome)| {
             let mut operation = self.operation(put_of(block), invoked, self.put_outcome(outcome));
@@ -198,7 +198,7 @@ impl RecordedClient {
         Outcome::Done { position: self.responder().1, effect }
     }
 
-    /// The node and position of the last answer, unambiguous because a session performs one operation at a time.
+    /// The node and position of the last response, unambiguous because a session performs one operation at a time.
     ///
     /// An empty list of blocks causes no request; the client's highest seen position is used then.
     fn responder(&self) -> (Option<u64>, Position) {

@@ -20,7 +20,7 @@ pub enum Event {
     },
     /// Progress so far.
     Progress {
-        /// Blocks that were acknowledged, read or judged.
+        /// Blocks that were acknowledged, read or checked.
         blocks: u64,
         /// The total size of the blocks.
         bytes: u64,
@@ -75,13 +75,13 @@ pub enum Event {
         /// Blocks that could not be read.
         unreadable: u64,
     },
-    /// A history was judged.
+    /// A history was checked.
     Checked(Verdict),
     /// The status of a node.
     Node {
         /// The node.
         node: u64,
-        /// The node's role; `None` if the node does not answer.
+        /// The node's role; `None` if the node does not respond.
         role: Option<String>,
         /// The node's term.
         term: u64,

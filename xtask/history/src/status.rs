@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use crate::report::Event;
 
-/// Asks every node once, and reports the answer, or that the node didn't answer.
+/// Asks every node once, and reports the response, or that the node didn't respond.
 ///
 /// Included are the configured nodes and all members that they name.
 ///
 /// # Errors
-/// The client's configuration can't be used. Nodes that don't answer are no error.
+/// The client's configuration can't be used. Nodes that don't respond are no error.
 pub async fn run(mut config: ClientConfig) -> Result<()> {
     config.options.connect_time_max = TIMEOUT;
     let configured = config.members.clone();

@@ -25,7 +25,7 @@ use crate::workload::{GAP_NS_MIN, Tally, is_acknowledged_write};
 /// The options for storing a tree.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
-    /// The folder.
+    /// The directory.
     pub tree: PathBuf,
     /// Files that would raise the total size above this many bytes are left out.
     pub bytes_max: u64,
@@ -98,7 +98,7 @@ fn next_batch(tree: &Tree, next_file: &AtomicUsize) -> Result<Vec<Block>> {
     Ok(batch.into_values().collect())
 }
 
-/// Repeats a put without an answer, which is safe because no client deletes blocks while a tree is stored.
+/// Repeats a put without a response, which is safe because no client deletes blocks while a tree is stored.
 async fn put(client: &RecordedClient, mut batch: Vec<Block>, ended: &mpsc::Sender<Operation>) -> Result<()> {
     let begun = Instant::now();
     while !batch.is_empty() {
@@ -150,7 +150,7 @@ async fn watch(mut operations: mpsc::Receiver<Operation>, history: &HistoryWrite
 /// The options for comparing a tree.
 #[derive(Clone, Debug)]
 pub struct CompareOptions {
-    /// The folder.
+    /// The directory.
     pub tree: PathBuf,
     /// The same limit as when the tree was stored.
     pub bytes_max: u64,

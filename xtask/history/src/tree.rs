@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use blockraft_blocks::{Block, HashCode};
 
-/// Files of a folder, sorted, up to a limit of bytes.
+/// Files of a directory, sorted, up to a limit of bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tree {
     /// The files.
@@ -22,7 +22,7 @@ impl Tree {
     /// Links are not followed; files that can't be read are left out.
     ///
     /// # Errors
-    /// The folder itself can't be read.
+    /// The directory itself can't be read.
     pub fn walk(dir: &Path, bytes_max: u64) -> Result<Self> {
         let mut tree = Self { files: Vec::new(), bytes: 0 };
         let entries = fs::read_dir(dir).with_context(|| format!("can't read {}", dir.display()))?;

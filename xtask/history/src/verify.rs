@@ -22,7 +22,7 @@ use crate::report::Event;
 /// The options for verifying a cluster.
 #[derive(Clone, Debug)]
 pub struct VerifyOptions {
-    /// The history; the reads of this check are appended, so that the judges see them too.
+    /// The history; the reads of this check are appended, so that the checkers see them too.
     pub history: PathBuf,
     /// The nodes to ask; empty for all.
     pub nodes: Vec<u64>,
@@ -47,7 +47,7 @@ pub async fn run(config: ClientConfig, options: VerifyOptions) -> Result<()> {
     tokio::task::spawn_blocking(move || writer.finish()).await?
 }
 
-/// The expected final state of each block. A block whose operations no order explains may have any state: the judges
+/// The expected final state of each block. A block whose operations no order explains may have any state: the checkers
 /// report it.
 fn ends(history: &[Operation]) -> BTreeMap<Key, FinalState> {
     let searched = linearizable::search_all(history);
@@ -97,7 +97,7 @@ async fn look(
     Ok(())
 }
 
-/// Reads a block until a node answers, with a limited number of attempts.
+/// Reads a block until a node responds, with a limited number of attempts.
 async fn read(client: &RecordedClient, key: &Key) -> Option<Operation> {
     let multihash = material::multihash(key)?;
     let mut operation = client.get(multihash, Consistency::Linearizable).await;

@@ -1,4 +1,4 @@
-//! CAR files with a graph of blocks that are made from a seed.
+//! CAR files with a DAG of blocks that are made from a seed.
 
 use std::io::{Seek, Write};
 

@@ -1,4 +1,4 @@
-//! CAR files with versions of a folder of many small files.
+//! CAR files with versions of a directory of many small files.
 
 use std::io::Write;
 
@@ -12,7 +12,7 @@ use blockraft_history::material;
 
 use crate::car::Leaves;
 
-/// Writes a file for each leaf, spread over 100 folders, and returns the root. The blocks must fit into memory.
+/// Writes a file for each leaf, spread over 100 directories, and returns the root. The blocks must fit into memory.
 ///
 /// Versions differ in the first file. Only version 0 has the blocks that all versions share.
 ///

@@ -26,7 +26,7 @@ impl Etcd {
     /// Connects to the member that serves clients at `address`.
     ///
     /// # Errors
-    /// No HTTP/2 server answers.
+    /// No HTTP/2 server responds.
     pub async fn connect(address: SocketAddr) -> Result<Self> {
         let stream =
             TcpStream::connect(address).await.with_context(|| format!("can't connect to etcd at {address}"))?;
@@ -43,7 +43,7 @@ impl Etcd {
     /// Stores the block's bytes under its multihash, and returns once a majority has synced them.
     ///
     /// # Errors
-    /// etcd refused, or the answer was lost.
+    /// etcd refused, or the response was lost.
     pub async fn put(&self, block: &Block) -> Result<()> {
         self.call("Put", head(block.multihash().as_bytes(), Some(block.bytes().len())), block.bytes().clone()).await?;
         Ok(())
@@ -52,7 +52,7 @@ impl Etcd {
     /// The bytes under a multihash, as confirmed by a majority; `None` if absent.
     ///
     /// # Errors
-    /// etcd refused, or the answer was lost or invalid.
+    /// etcd refused, or the response was lost or invalid.
     pub async fn get(&self, multihash: &Multihash) -> Result<Option<Bytes>> {
         let reply = self.call("Range", head(multihash.as_bytes(), None), Bytes::new()).await?;
         Ok(RangeResponse::decode(reply)?.pairs.pop().map(|pair| pair.value))
@@ -61,13 +61,13 @@ impl Etcd {
     /// Deletes the value under a multihash, and returns whether a value was present.
     ///
     /// # Errors
-    /// etcd refused, or the answer was lost or invalid.
+    /// etcd refused, or the response was lost or invalid.
     pub async fn delete(&self, multihash: &Multihash) -> Result<bool> {
         let reply = self.call("DeleteRange", head(multihash.as_bytes(), None), Bytes::new()).await?;
         Ok(DeleteRangeResponse::decode(reply)?.deleted > 0)
     }
 
-    /// Sends `head` and then `value` to a method of etcd's `KV`, and returns the message in the answer.
+    /// Sends `head` and then `value` to a method of etcd's `KV`, and returns the message in the response.
     async fn call(&self, method: &str, head: Bytes, value: Bytes) -> Result<Bytes> {
         let request = Request::post(format!("http://{}/etcdserverpb.KV/{method}", self.address))
             .header("content-type", "application/grpc")
@@ -80,7 +80,7 @@ impl Etcd {
             body.send_data(value, true)?;
         }
         let (head, mut reply) = response.await?.into_parts();
-        // A refusal has its status in the headers, a successful answer in the trailers.
+        // A refusal has its status in the headers, a successful response in the trailers.
         if head.headers.contains_key(STATUS) {
             check_status(&head.headers)?;
             return Ok(Bytes::new());
@@ -125,7 +125,7 @@ const STATUS: &str = "grpc-status";
 /// The length of gRPC's prefix before a message.
 const PREFIX_BYTES: usize = 5;
 
-/// Enough for an answer with the largest block of a load.
+/// Enough for a response with the largest block of a load.
 const WINDOW_BYTES: u32 = 4 << 20;
 
 /// Tags of fields 1 and 2, both length-delimited.

@@ -31,7 +31,7 @@ impl HttpClient {
         Ok(self.client.request(request.body(body.into())?))
     }
 
-    /// Sends a file to a command of the RPC that answers with a size.
+    /// Sends a file to a command of the RPC that responds with a size.
     pub(crate) async fn upload(&self, command: &str, content: &[u8]) -> Result<()> {
         let response = self.post(command, form([("f", content)]))?.await?.into_body().collect().await?.to_bytes();
         let text = String::from_utf8_lossy(&response);

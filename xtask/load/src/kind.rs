@@ -146,7 +146,7 @@ fn stock_blocks(block_bytes: usize, blocks_max: u64) -> u64 {
 /// New blocks that are hashed together.
 const GROUP_BLOCKS: u64 = 16;
 
-/// Bounds the memory for premade blocks.
+/// Limits the memory for premade blocks.
 const PREMADE_BLOCKS_MAX: usize = 150_000;
 
 const STOCK_BYTES_MAX: u64 = 64 << 20;

@@ -1,7 +1,7 @@
 //! Generates load on a running blockraft cluster, for fault tests and benchmarks.
 //!
-//! Layer 7. `cargo xtask cluster` and `bench` start the program and read the JSON lines that it prints. No other crate
-//! depends on this one.
+//! `cargo xtask cluster` and `bench` start the program and read the JSON lines that it prints. No other crate depends
+//! on this one.
 //!
 //! - [`blockraft_history`] has the workload and the checker for blocks. The checker uses no server code.
 //! - [`measure`] benchmarks a cluster or etcd. The example `block_member` serves a replicated block store to it, over

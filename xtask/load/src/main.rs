@@ -1,4 +1,4 @@
-//! The command line of the load generator and judge; all commands print lines of JSON.
+//! The command line of the load generator and checker; all commands print lines of JSON.
 #![expect(clippy::print_stderr, reason = "a command line tool says on its terminal why it failed")]
 
 mod cli;

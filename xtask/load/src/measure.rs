@@ -131,7 +131,7 @@ struct Shared {
     operations: Arc<Operations>,
     /// The number of the next operation.
     next: Arc<AtomicU64>,
-    /// How many operations were refused, or had a lost or wrong answer.
+    /// How many operations were refused, or had a lost or wrong response.
     failed: Arc<AtomicU64>,
     acknowledged: mpsc::Sender<Acknowledgement>,
 }

@@ -69,7 +69,7 @@ impl Connection {
     /// Puts a block, and returns once a majority has the block durably.
     ///
     /// # Errors
-    /// The put was refused, or the answer was lost.
+    /// The put was refused, or the response was lost.
     pub async fn put(&self, block: Block) -> Result<()> {
         match self {
             Self::Cluster(client) => client.put(block).await.map(drop).map_err(Into::into),
@@ -99,7 +99,7 @@ impl Connection {
     /// Deletes a block, and returns whether the block was present.
     ///
     /// # Errors
-    /// The delete was refused, or the answer was lost.
+    /// The delete was refused, or the response was lost.
     pub async fn delete(&self, multihash: Multihash) -> Result<bool> {
         match self {
             Self::Cluster(client) => Ok(client.delete(multihash).await? == DeleteOutcome::Deleted),

@@ -15,7 +15,7 @@ use crate::mutations::Mutation;
 use crate::process;
 use crate::workspace::Workspace;
 
-/// Runs the tests for mistakes, and then the simulator, in a build with bugs that can be switched on.
+/// Runs the tests for mutations, and then the simulator, in a build with bugs that can be switched on.
 pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let selection = Selection::find(workspace)?;
     let records = Scratch::claim(None, "mutations")?;
@@ -50,7 +50,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless a wrong text of each mistake ran under the check that has to notice the mistake.
+/// Fails unless a mutated text of each mutation ran under the check that has to detect the mutation.
 fn all_were_made(listed: &[Mutation], records: &Path) -> Result<()> {
     let mut left_out = Vec::new();
     for Mutation { name, detected_by, .. } in listed {

@@ -16,8 +16,8 @@ use crate::sim::raft::RaftSim;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 
-/// Builds what is missing, and returns the folder with the programs. Later calls don't wait for cargo's lock, which a
-/// step in the background may hold.
+/// Builds what is missing, and returns the directory with the programs. Later calls don't wait for cargo's lock, which
+/// a step in the background may hold.
 pub(crate) fn build(workspace: &Workspace) -> Result<&'static PathBuf> {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     if let Some(dir) = BUILT.get() {
@@ -159,7 +159,7 @@ fn command(workspace: &Workspace, arguments: &str) -> Result<Command> {
     Ok(e2e)
 }
 
-/// A trial that lacks a third-party program, or can't reach its registry, says so and continues.
+/// An end-to-end test that lacks a third-party program, or can't reach its registry, says so and continues.
 fn run_whole(e2e: &mut Command) -> Result<()> {
     let mut skipped = Vec::new();
     process::run_watched(e2e, LIMIT, |line| skipped.extend(line.strip_prefix("skipped: ").map(str::to_owned)))?;

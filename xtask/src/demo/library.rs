@@ -61,7 +61,7 @@ impl LibraryDemo {
         Ok(())
     }
 
-    /// Finds mistakes before the build, which takes minutes.
+    /// Finds invalid options before the build, which takes minutes.
     fn check_options(&self) -> Result<()> {
         ensure!((1..=u64::from(u32::MAX)).contains(&self.mib), "--mib must be between 1 and {}", u32::MAX);
         self.tree

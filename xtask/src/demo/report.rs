@@ -13,7 +13,7 @@ pub(crate) struct Report {
     pub(crate) bytes: u64,
     /// The time for writing them.
     pub(crate) writing: Duration,
-    /// The place of the killed node.
+    /// The index of the killed node.
     pub(crate) killed: usize,
     /// How long no write was acknowledged after the kill.
     pub(crate) gap: Duration,

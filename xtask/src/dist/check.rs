@@ -39,7 +39,7 @@ pub(crate) fn install_and_remove(package: &Path, scratch: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Runs a lone node as the package's user, on a free port of loopback.
+/// Runs a single node as the package's user, on a free port of loopback.
 fn put_and_get(root: &Root) -> Result<()> {
     let mut serve = root.command(&["blockraft", "serve", "--data", NODE, "--new", "--listen", "127.0.0.1:0", "--json"]);
     let mut node = Daemon::spawn(serve.stdout(Stdio::piped()))?;
@@ -64,7 +64,7 @@ fn put_and_get(root: &Root) -> Result<()> {
     Ok(())
 }
 
-/// An empty Debian system in a folder.
+/// An empty Debian system in a directory.
 struct Root {
     path: PathBuf,
 }
@@ -133,12 +133,12 @@ fn codename() -> Result<String> {
 
 const MIRROR: &str = "http://deb.debian.org/debian";
 
-/// The folder that the package leaves.
+/// The directory that the package leaves.
 const DATA: &str = "var/lib/blockraft";
 
 const NODE: &str = "/var/lib/blockraft/node";
 
-/// Books that the system keeps about packages and users, and folders that no package fills.
+/// Books that the system keeps about packages and users, and directories that no package fills.
 const BOOKS: &[&str] = &[
     "var/lib/dpkg",
     "var/log",

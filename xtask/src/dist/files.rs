@@ -1,4 +1,4 @@
-//! The files of a package, in memory, and their folder on disk.
+//! The files of a package, in memory, and their directory on disk.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -70,7 +70,7 @@ fn cargo_home() -> Result<PathBuf> {
     }
 }
 
-/// The first text in `bytes` that begins with one of the folders `private` and names something inside.
+/// The first text in `bytes` that begins with one of the directories `private` and names something inside.
 fn private_path(bytes: &[u8], private: &[String]) -> Option<String> {
     let texts = bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ').filter(|text| text.len() >= 5);
     texts.filter_map(|text| std::str::from_utf8(text).ok()).find_map(|text| {
@@ -81,7 +81,7 @@ fn private_path(bytes: &[u8], private: &[String]) -> Option<String> {
     })
 }
 
-/// Paths that the sources themselves contain: RocksDB's default folder for its own tests.
+/// Paths that the sources themselves contain: RocksDB's default directory for its own tests.
 const ALLOWED: &[&str] = &["/tmp/rocksdbtest-"];
 
 /// The profile in the workspace's Cargo.toml.

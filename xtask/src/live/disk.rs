@@ -1,4 +1,4 @@
-//! Separate disks for nodes: ext4 in a file, mounted in place of a folder.
+//! Separate disks for nodes: ext4 in a file, mounted in place of a directory.
 //!
 //! The power of a disk can be cut, so that only synced data survives. A thin disk can fail its syncs.
 
@@ -63,7 +63,7 @@ pub fn reports_failed_sync(output: &str) -> bool {
 }
 
 impl Disk {
-    /// Moves `dir`, which is created if need be, onto a new disk in the file `image`. The folder must not be in use.
+    /// Moves `dir`, which is created if need be, onto a new disk in the file `image`. The directory must not be in use.
     pub fn with_backing(dir: &Path, image: PathBuf, journal: Journal, backing: Backing) -> Result<Self> {
         let pool =
             (backing == Backing::Thin).then(|| Pool::create(image.with_extension("pool"), IMAGE_BYTES)).transpose()?;
@@ -180,7 +180,7 @@ fn is_there(program: &str) -> bool {
     std::env::split_paths(&dirs).any(|dir| dir.join(program).is_file())
 }
 
-/// The size of each disk. The files are sparse: only written data takes room.
+/// The size of each disk. The files are sparse: only written data takes space.
 const IMAGE_BYTES: u64 = 16 << 30;
 
 /// Puts the bitmaps, the inodes and the journal into the first block group. With a single flexible group, ext4 also

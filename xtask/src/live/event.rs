@@ -57,7 +57,7 @@ pub struct HistoryVerdict {
     pub undecided: u64,
 }
 
-/// A node's report on itself; without a role, the node did not answer.
+/// A node's report on itself; without a role, the node did not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct NodeReport {
     pub node: u64,

@@ -1,8 +1,8 @@
-//! Removes the leftovers of killed runs: folders, with mounted and perhaps frozen disks.
+//! Removes the leftovers of killed runs: directories, with mounted and perhaps frozen disks.
 //!
-//! While a run lives, its process holds a lock on a file in the run's folder. However the process ends, the kernel
-//! releases the lock. So a folder with a free lock belongs to a dead run. A folder without a lock file belongs to no
-//! run, or was kept on purpose.
+//! While a run lives, its process holds a lock on a file in the run's directory. However the process ends, the kernel
+//! releases the lock. So a directory with a free lock belongs to a dead run. A directory without a lock file belongs to
+//! no run, or was kept on purpose.
 
 use std::fs::{self, File};
 use std::io;
@@ -30,7 +30,7 @@ pub fn disclaim(dir: &Path) -> Result<()> {
     fs::remove_file(dir.join(LOCK)).with_context(|| format!("can't keep {}", dir.display()))
 }
 
-/// Removes the folders of dead runs beside `own`, if the owner is the same, and returns their paths.
+/// Removes the directories of dead runs beside `own`, if the owner is the same, and returns their paths.
 pub fn remove_beside(own: &Path) -> Vec<PathBuf> {
     let (Some(parent), Ok(owner)) = (own.parent(), fs::metadata(own).map(|own| own.uid())) else { return Vec::new() };
     let Ok(entries) = fs::read_dir(parent) else { return Vec::new() };
@@ -43,14 +43,14 @@ pub fn remove_beside(own: &Path) -> Vec<PathBuf> {
     paths.into_iter().filter(|path| matches!(remove_if_dead(path), Ok(Removal::Done))).collect()
 }
 
-/// The result of a check whether a folder belongs to a dead run.
+/// The result of a check whether a directory belongs to a dead run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// The run was dead, and its folder is removed.
+    /// The run was dead, and its directory is removed.
     Done,
     /// The run's process lives.
     Alive,
-    /// The folder belongs to no run, or was kept.
+    /// The directory belongs to no run, or was kept.
     NotOurs,
 }
 
@@ -97,7 +97,7 @@ fn mounted_in(mounts: &str, dir: &Path) -> Vec<PathBuf> {
     points.filter(|point| point != dir && point.starts_with(dir)).rev().collect()
 }
 
-/// The prefix of the folders of runs.
+/// The prefix of the directories of runs.
 pub const PREFIX: &str = "blockraft-";
 
 /// The file with the lock of a living run.

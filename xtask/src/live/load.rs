@@ -18,7 +18,7 @@ use crate::live::signal;
 #[derive(Clone, Debug)]
 pub struct Loader {
     pub program: PathBuf,
-    /// The cluster's folder.
+    /// The cluster's directory.
     pub cluster: PathBuf,
 }
 

@@ -1,4 +1,4 @@
-//! A cluster of processes in a single folder: formed, started, watched.
+//! A cluster of processes in a single directory: formed, started, watched.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -20,7 +20,7 @@ use crate::live::signal::Signal;
 use crate::live::wait;
 use crate::process;
 
-/// The nodes of a cluster, by place: node 1 is first.
+/// The nodes of a cluster, by index: node 1 is first.
 #[derive(Debug)]
 pub struct Members {
     programs: Programs,
@@ -34,15 +34,15 @@ pub struct Members {
     settings: Option<String>,
     nodes: Vec<Option<Daemon>>,
     addresses: BTreeMap<usize, SocketAddr>,
-    /// The addresses of HTTP servers, by setting and place.
+    /// The addresses of HTTP servers, by setting and index.
     listeners: BTreeMap<(&'static str, usize), SocketAddr>,
     /// The length of each log at the last start of its node.
     log_starts: BTreeMap<usize, usize>,
-    /// Places without a member, mostly of removed nodes.
+    /// Indices without a member, mostly of removed nodes.
     gone: BTreeSet<usize>,
 }
 
-/// The places of the nodes while the leader is killed.
+/// The indices of the nodes while the leader is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeRoles {
     pub leader: usize,
@@ -57,11 +57,11 @@ pub struct NodeRoles {
 pub enum Lifetime {
     /// The node ends with this process.
     Ours,
-    /// The node goes on.
+    /// The node continues.
     ItsOwn,
 }
 
-/// The older release of a cluster, with the places that still run it.
+/// The older release of a cluster, with the indices that still run it.
 #[derive(Debug)]
 struct Old {
     programs: Programs,
@@ -117,7 +117,7 @@ impl Members {
         })
     }
 
-    /// Forms [`NODES`] nodes with HTTP servers in `dir`, which must not exist yet, and waits until all answer.
+    /// Forms [`NODES`] nodes with HTTP servers in `dir`, which must not exist yet, and waits until all respond.
     pub fn open(programs: &Programs, dir: &Path, further_settings: &str) -> Result<Self> {
         Self::open_each(programs, dir, NODES, |_| further_settings.to_owned())
     }
@@ -151,7 +151,7 @@ impl Members {
         self.run_old(older, (0..self.count()).collect(), Load::New)
     }
 
-    /// The places of nodes that run the older release.
+    /// The indices of nodes that run the older release.
     pub fn old(&self) -> impl Iterator<Item = usize> {
         self.old.iter().flat_map(|old| old.indices.difference(&self.gone).copied())
     }
@@ -232,7 +232,7 @@ impl Members {
         let index = invited["node"].as_u64().and_then(|id| usize::try_from(id).ok()?.checked_sub(1));
         let index = index.context("`members invite` names no node")?;
         self.addresses.insert(index, free);
-        // Places of skipped ids have no node.
+        // The indices of skipped ids have no node.
         self.gone.extend(self.nodes.len()..index);
         self.nodes.resize_with(self.nodes.len().max(index + 1), || None);
         let data = self.data(index).to_string_lossy().into_owned();
@@ -254,7 +254,7 @@ impl Members {
         self.gone.insert(index);
     }
 
-    /// The places of members.
+    /// The indices of members.
     pub fn present(&self) -> Vec<usize> {
         (0..self.count()).filter(|index| !self.gone.contains(index)).collect()
     }
@@ -363,12 +363,12 @@ impl Members {
         self.listeners.values().try_for_each(|address| wait::for_listener(limit, *address))
     }
 
-    /// Starts every stopped node, and waits until all have the same data and answer over HTTP.
+    /// Starts every stopped node, and waits until all have the same data and respond over HTTP.
     pub fn recover(&mut self) -> Result<()> {
         self.gather(START_TIME_MAX)
     }
 
-    /// Starts every member that doesn't run, and returns the place of the elected leader.
+    /// Starts every member that doesn't run, and returns the index of the elected leader.
     pub fn elect(&mut self, limit: Duration) -> Result<usize> {
         self.start_all()?;
         self.leader(limit)
@@ -395,7 +395,7 @@ impl Members {
         }
     }
 
-    /// Process ids, by place.
+    /// Process ids, by index.
     pub fn ids(&self) -> Vec<Option<u32>> {
         self.nodes.iter().map(|node| node.as_ref().map(Daemon::id)).collect()
     }
@@ -422,7 +422,7 @@ impl Members {
             .collect())
     }
 
-    /// Waits until a majority agrees on a leader, and returns the leader's place.
+    /// Waits until a majority agrees on a leader, and returns the leader's index.
     pub fn leader(&mut self, limit: Duration) -> Result<usize> {
         let count = self.present().len();
         self.until(limit, "no leader", |reports| elected(reports, count))
@@ -446,7 +446,7 @@ impl Members {
         Ok(NodeRoles { leader, own, other })
     }
 
-    /// Waits until every node answers and all have applied the same number of entries.
+    /// Waits until every node responds and all have applied the same number of entries.
     pub fn level(&mut self, limit: Duration) -> Result<Vec<NodeReport>> {
         self.until(limit, "the nodes are not level", |reports| is_level(reports).then(|| reports.to_vec()))
     }
@@ -475,7 +475,7 @@ impl NodeRoles {
     }
 }
 
-/// The place of the leader in the latest term, if a majority follows.
+/// The index of the leader in the latest term, if a majority follows.
 fn elected(reports: &[NodeReport], count: usize) -> Option<usize> {
     let leader =
         reports.iter().filter(|report| report.role.as_deref() == Some("leader")).max_by_key(|report| report.term)?;

@@ -34,7 +34,7 @@ pub struct Choice {
 pub struct Programs {
     /// The node and its command line.
     pub blockraft: PathBuf,
-    /// The load generator and judge.
+    /// The load generator and checker.
     pub load: PathBuf,
 }
 
@@ -56,7 +56,7 @@ impl Programs {
         Ok(Self { blockraft: dir.join("blockraft"), load: dir.join("blockraft-history") })
     }
 
-    /// The programs in a folder.
+    /// The programs in a directory.
     pub fn inside(directory: &Path) -> Result<Self> {
         let programs = Self { blockraft: directory.join("blockraft"), load: directory.join("blockraft-load") };
         for program in [&programs.blockraft, &programs.load] {
@@ -83,14 +83,14 @@ impl Programs {
     }
 }
 
-/// Builds `targets` from the same compiled crates as the tests, and returns the folder with the programs.
+/// Builds `targets` from the same compiled crates as the tests, and returns the directory with the programs.
 pub fn build_as_tests(workspace: &Workspace, targets: &[&str]) -> Result<PathBuf> {
     setup::ensure(workspace)?;
     process::run(workspace.cargo().args(["build", "--locked", "--workspace"]).args(targets), BUILD_TIME_MAX)?;
     Ok(target(workspace)?.join("debug"))
 }
 
-/// The folder that cargo builds into.
+/// The directory that cargo builds into.
 pub fn target(workspace: &Workspace) -> Result<PathBuf> {
     let text = process::capture(workspace.cargo().args(["metadata", "--no-deps", "--format-version=1"]))?;
     let metadata: serde_json::Value = serde_json::from_str(&text).context("can't understand `cargo metadata`")?;

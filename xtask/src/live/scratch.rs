@@ -1,4 +1,4 @@
-//! The folder of a run, removed at its end, however the run ends.
+//! The directory of a run, removed at its end, however the run ends.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 
 use crate::live::leftovers;
 
-/// A new folder. Unless kept, it is removed when dropped, with mounted disks and everything else inside, so by then no
-/// process may use the folder.
+/// A new directory. Unless kept, it is removed when dropped, with mounted disks and everything else inside, so by then
+/// no process may use the directory.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
@@ -19,8 +19,8 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Creates the folder in `parent`, or in the system's folder for temporary files, after removing the leftovers of
-    /// dead runs.
+    /// Creates the directory in `parent`, or in the system's directory for temporary files, after removing the
+    /// leftovers of dead runs.
     pub fn claim(parent: Option<&Path>, name: &str) -> Result<Self> {
         let parent = parent.map_or_else(std::env::temp_dir, Path::to_owned);
         let parent = parent.canonicalize().with_context(|| format!("can't find {}", parent.display()))?;
@@ -38,7 +38,7 @@ impl Scratch {
         &self.path
     }
 
-    /// Keeps the folder, and returns its path.
+    /// Keeps the directory, and returns its path.
     pub fn keep(self) -> Result<PathBuf> {
         leftovers::disclaim(&self.path)?;
         Ok(self.path.clone())
@@ -47,7 +47,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // A kept folder has no lock file. If removing fails, the next run tries again.
+        // A kept directory has no lock file. If removing fails, the next run tries again.
         if self.path.join(leftovers::LOCK).exists()
             && let Err(error) = leftovers::remove(&self.path)
         {

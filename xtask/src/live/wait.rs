@@ -1,4 +1,4 @@
-//! Waiting, always with a bound.
+//! Waiting, always with a timeout.
 
 use std::net::{SocketAddr, TcpStream};
 use std::thread;

@@ -1,4 +1,4 @@
-//! Copies of the crates in which every known mistake can be chosen.
+//! Copies of the crates in which every listed mutation can be chosen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -29,7 +29,7 @@ pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) 
     remove_others(target, &copied).with_context(|| format!("can't tidy up {}", target.display()))
 }
 
-/// All mistakes of the list.
+/// All mutations of the list.
 pub(crate) fn listed_mutations(workspace: &Workspace) -> Result<Vec<Mutation>> {
     let files = workspace.files()?;
     let mut lists = Vec::new();
@@ -49,7 +49,7 @@ pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
     written.with_context(|| format!("can't write {}", path.display()))
 }
 
-/// The mistakes by the folder of the changed crate, such as `crates/raft/core`.
+/// The mutations by the directory of the changed crate, such as `crates/raft/core`.
 struct Crates<'a> {
     known: &'a [Mutation],
     mutations: BTreeMap<String, Vec<&'a Mutation>>,
@@ -77,7 +77,7 @@ impl<'a> Crates<'a> {
         dir_of(path).is_some_and(|dir| is_example(&dir) || self.mutations.contains_key(&dir))
     }
 
-    /// The bytes of a source file, with its mistakes added.
+    /// The bytes of a source file, with its mutations added.
     fn with_mutations(&self, path: &Path, bytes: Vec<u8>) -> Result<Vec<u8>> {
         let dir = dir_of(path).unwrap_or_default();
         let made = self.mutations.get(&dir).map(Vec::as_slice).unwrap_or_default();
@@ -109,14 +109,14 @@ fn dir_of(path: &Path) -> Option<String> {
     crate_directory(path)?.to_str().map(str::to_owned)
 }
 
-/// The module for choosing mistakes. The declaration shares a line with its attribute, and so escapes tests that read a
-/// crate's declarations.
+/// The module for choosing mutations. The declaration shares a line with its attribute, and so escapes tests that read
+/// a crate's declarations.
 fn switch(made: &[&Mutation], others: &str) -> String {
     let names: Vec<String> = made.iter().map(|mutation| format!("{:?}", mutation.name)).collect();
     SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others).replace("/* record */", RECORD)
 }
 
-/// Every mistake, with the source and the tests that must notice it.
+/// Every mutation, with the source and the tests that must notice it.
 fn table(listed: &[Mutation]) -> String {
     let rows = listed.iter().map(|Mutation { name, source, detected_by, .. }| {
         format!("        ({name:?}, {source:?}, {detected_by:?}),\n")
@@ -136,8 +136,8 @@ fn remove_others(dir: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The variable that names a folder. When a wrong text first runs, the mistake's name is appended to the file of the
-/// package under test there.
+/// The variable that names a directory. When a mutated text first runs, the mutation's name is appended to the file of
+/// the package under test there.
 pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
 
 const SWITCH: &str = r#"
@@ -147,7 +147,8 @@ const SWITCH: &str = r#"
     pub const ALL: &[&str] = &[/* names */];
 
 /* others */
-    /// Whatever this thread runs makes the mistake of that name from now on, if it is one of this crate's; or none.
+    /// Enables the mutation of that name for everything that this thread runs from now on, if it is one of this
+    /// crate's; or none.
     pub fn choose(name: Option<&str>) {
         let number = name.and_then(|name| ALL.iter().position(|known| *known == name));
         CHOSEN.set(number.unwrap_or(usize::MAX));
@@ -164,7 +165,7 @@ const SWITCH: &str = r#"
         RECORDED[number].call_once(|| {
             let Some(folder) = std::env::var_os("/* record */") else { return };
             let path = std::path::Path::new(&folder).join(std::env::var_os("CARGO_PKG_NAME").unwrap_or_default());
-            // A panic would count as noticing the mistake. A missing line fails the step.
+            // A panic would count as noticing the mutation. A missing line fails the step.
             if let Ok(mut file) = std::fs::File::options().create(true).append(true).open(path) {
                 let _ = std::io::Write::write_all(&mut file, std::format!("{}\n", ALL[number]).as_bytes());
             }

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use crate::advice;
 use crate::process;
 
-/// A C++ compiler that answered.
+/// A C++ compiler that responded.
 #[derive(Clone, Debug)]
 pub(crate) struct Compiler {
     /// The first line of the version output: libraries of different compilers aren't mixed.

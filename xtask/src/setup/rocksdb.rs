@@ -58,7 +58,7 @@ pub(crate) fn find_or_build(
     Ok(vec![("ROCKSDB_LIB_DIR".to_owned(), dir.to_owned()), ("ROCKSDB_STATIC".to_owned(), "1".to_owned())])
 }
 
-/// The name covers all inputs of the build, so that another compiler or flag gets another folder.
+/// The name covers all inputs of the build, so that another compiler or flag gets another directory.
 fn dir_name(sys_version: &str, compiler: &Compiler) -> String {
     let recipe = format!("{}\n{}\n{}", compiler.version, std::env::consts::ARCH, compiler_flags());
     format!("rocksdb-{sys_version}-{:016x}", fnv1a(recipe.as_bytes()))
@@ -103,7 +103,7 @@ fn build(workspace: &Workspace, config: &LocalConfig, dir: &Path) -> Result<()> 
     Ok(())
 }
 
-/// A path beside `dir`: the library's folder gets its name only when complete.
+/// A path beside `dir`: the library's directory gets its name only when complete.
 fn beside(dir: &Path, purpose: &str) -> PathBuf {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     dir.with_file_name(format!("{name}.{purpose}"))

@@ -1,4 +1,4 @@
-//! A broken rule: its place, a description and the remedy.
+//! A broken rule: its location, a description and the remedy.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Checks that the lines changed by known mistakes are as listed, for the sake of test builds.
+//! Checks that the lines changed by mutations are as listed, for the sake of test builds.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ fn misfits(tree: &Tree, path: &str, changes: &[Change<'_>]) -> Vec<Finding> {
     inject(text, changes).err().into_iter().flatten().map(finding).collect()
 }
 
-/// The line of the list with the mistake's name.
+/// The line of the list with the mutation's name.
 fn line_of(tree: &Tree, mutation: &Mutation) -> usize {
     let name = format!("name = \"{}\"", mutation.name);
     let lines = tree.file(&mutation.list).into_iter().flat_map(|file| file.lines());

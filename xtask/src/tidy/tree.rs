@@ -18,7 +18,7 @@ pub(crate) struct Tree {
 /// A UTF-8 file.
 #[derive(Debug)]
 pub(crate) struct TextFile {
-    /// Relative to the root, with `/` between folders.
+    /// Relative to the root, with `/` between directories.
     pub(crate) path: String,
     pub(crate) text: String,
 }

@@ -42,15 +42,15 @@ pub(crate) struct Database {
     database: DB,
     /// Blocks with damaged bytes: a put writes them again.
     damaged: Mutex<HashSet<Multihash>>,
-    /// The bytes deleted since the last look for garbage.
+    /// The bytes deleted since the last check for garbage.
     deleted_bytes: AtomicU64,
-    /// So many deleted bytes make the next look due.
+    /// The next check for garbage is due once this many bytes have been deleted.
     look_after_bytes: AtomicU64,
-    /// With less garbage, no space is reclaimed.
+    /// Space is reclaimed only if there are at least this many bytes of garbage.
     garbage_bytes_min: u64,
 }
 
-/// A write of a batch.
+/// One write in a batch.
 #[derive(Debug)]
 pub(crate) enum WriteOperation {
     Put(Block),
@@ -146,7 +146,7 @@ impl Database {
             return false;
         }
         let copy = self.database.get_cf(self.family(BLOCKS), block.multihash().as_bytes());
-        // The second read records the damage, in case the new copy finds no room.
+        // The second read records the damage, in case there is no space for the new copy.
         matches!(copy, Ok(Some(bytes)) if *block.bytes() == bytes)
             || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
     }
@@ -194,7 +194,7 @@ impl Database {
             let (key, value) = row?;
             let multihash = Multihash::from_bytes(&key).ok();
             let length = <[u8; 4]>::try_from(&*value).ok().map(u32::from_le_bytes);
-            // RocksDB verifies its own checksums, so a row of another form can't belong to a block.
+            // RocksDB verifies its own checksums, so a malformed row can't belong to a block.
             let (Some(multihash), Some(length)) = (multihash, length) else { continue };
             if Some(multihash) != after {
                 listed.push(ListedBlock { multihash, length });
@@ -206,13 +206,13 @@ impl Database {
         Ok(Page::cut(listed, limit))
     }
 
-    /// Counts by walking over all names: about a second for a million names.
+    /// Counts the blocks by iterating over all keys, which takes about a second per million.
     pub(crate) fn count(&self) -> Result<u64, rocksdb::Error> {
         let rows = self.database.iterator_cf(self.family(LENGTHS), IteratorMode::Start);
         rows.map(|row| row.map(|_| 1)).sum()
     }
 
-    /// Whether so much was deleted that a look for garbage is due.
+    /// Whether enough bytes were deleted that a check for garbage is due.
     pub(crate) fn may_have_garbage(&self) -> bool {
         self.look_after_bytes.load(Ordering::Relaxed) <= self.deleted_bytes.load(Ordering::Relaxed)
     }
@@ -231,23 +231,24 @@ impl Database {
             live += if u64::from(length) >= BLOB_BYTES_MIN { u64::from(length) } else { 0 };
         }
         let garbage = stored.saturating_sub(live);
-        // Each deleted byte is one more of garbage and one less of the others.
+        // Each deleted byte adds one to `garbage` and subtracts one from `live`, so their difference shrinks by two.
         let look_after = (live.saturating_sub(garbage) / 2).max(self.garbage_bytes_min);
         self.look_after_bytes.store(look_after, Ordering::Relaxed);
         if garbage < self.garbage_bytes_min.max(live) {
             return Ok(());
         }
         let mut options = CompactOptions::default();
-        // Writes go on meanwhile.
+        // Writes continue during the compaction.
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
-        // Other compactions move blocks out of the oldest files alone, which costs less and frees less.
+        // Ordinary compactions rewrite only the oldest blob files, which costs less and frees less. This one rewrites
+        // all.
         self.database.set_options_cf(blocks, &[(AGE_CUTOFF, "1.0")])?;
         self.database.compact_range_cf_opt(blocks, None::<&[u8]>, None::<&[u8]>, &options);
         self.database.set_options_cf(blocks, &[(AGE_CUTOFF, AGE_CUTOFF_MOSTLY)])
     }
 
-    /// Ends compactions early, for a store that closes.
+    /// Cancels running compactions, because the store is closing.
     pub(crate) fn end_compactions(&self) {
         self.database.cancel_all_background_work(true);
     }
@@ -264,7 +265,7 @@ impl Database {
     }
 }
 
-/// Refuses blocks that no store takes, before they are queued.
+/// Rejects blocks that no store accepts, before they are queued.
 pub(crate) fn check(blocks: &[Block]) -> Result<(), WriteError> {
     Ok(blocks.iter().try_for_each(check_storable)?)
 }
@@ -296,12 +297,12 @@ const BLOCKS: &str = "blocks";
 const LENGTHS: &str = "lengths";
 const FORMAT_KEY: &[u8] = b"format";
 const FORMAT: &str = "blockraft blocks 1";
-/// The part of the blob files, from the oldest on, that compactions free of garbage.
+/// The RocksDB option for the fraction of blob files, oldest first, from which compactions remove garbage.
 const AGE_CUTOFF: &str = "blob_garbage_collection_age_cutoff";
-/// RocksDB's own value.
+/// RocksDB's default for this option.
 const AGE_CUTOFF_MOSTLY: &str = "0.25";
 /// Smaller blocks are stored beside their keys.
 const BLOB_BYTES_MIN: u64 = 1 << 10;
 const MEMTABLE_BYTES: usize = 64 << 20;
-/// The size at which RocksDB begins a new text log. Two are kept.
+/// The size at which RocksDB starts a new info log file. Two files are kept.
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;

@@ -26,7 +26,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2, built on `blockraft-blocks`. The crate needs no async runtime.
+//! The crate is built on `blockraft-blocks`, and needs no async runtime.
 //!
 //! # Example
 //!

@@ -1,8 +1,9 @@
-//! The reclaimer thread: gives the bytes of deleted blocks back to the disk.
+//! The reclaimer thread, which frees the disk space of deleted blocks.
 //!
-//! RocksDB learns of garbage in blob files only when a compaction meets the deletes. After deletes alone that may take
-//! days: their names fill no memtable. So the thread looks after many bytes were deleted, and compacts once at least half
-//! of the blob files is garbage. Such a compaction writes no more bytes than it frees.
+//! RocksDB notices garbage in blob files only when a compaction processes the deletes. If there are only deletes, that
+//! may take days, because their keys are too small to fill a memtable. So this thread checks for garbage after many
+//! bytes were deleted, and compacts once at least half of the blob data is garbage. Such a compaction writes no more
+//! bytes than it frees.
 
 use std::sync::Weak;
 use std::sync::mpsc::Receiver;
@@ -11,11 +12,11 @@ use crate::database::Database;
 
 /// Runs the thread `blocks-rocksdb-reclaim`, until no sender is left or the database is closed.
 ///
-/// The first look is at garbage from before the start.
+/// The first check covers garbage from before the store was opened.
 pub(crate) fn run(database: &Weak<Database>, deleted: &Receiver<()>) {
     loop {
         let Some(open) = database.upgrade() else { return };
-        // A failure of the disk shows in the next write, and a compaction ends early when the store closes.
+        // The error is ignored: the next write reports a disk failure, and closing the store cancels a compaction.
         let _next_time = open.reclaim();
         drop(open);
         if deleted.recv().is_err() {

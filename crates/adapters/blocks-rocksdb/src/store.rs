@@ -18,7 +18,7 @@ use crate::writer::{self, WriterRequest};
 /// A block store with a RocksDB database of its own. See the crate page.
 #[derive(Debug)]
 pub struct RocksStore {
-    /// `None` once closed. Threads hold the database only while they work for a call.
+    /// `None` once closed. Threads hold the database only while they serve a call.
     database: RwLock<Option<Arc<Database>>>,
     writes: Mutex<Option<Sender<WriterRequest>>>,
     reads: Mutex<Option<Sender<ReadJob>>>,
@@ -27,7 +27,7 @@ pub struct RocksStore {
     reclaimer: Mutex<Option<JoinHandle<()>>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so the store may be used after a panic.
 impl UnwindSafe for RocksStore {}
 impl RefUnwindSafe for RocksStore {}
 
@@ -46,7 +46,7 @@ impl RocksStore {
         Self::open_reclaiming(path.as_ref(), GARBAGE_BYTES_MIN)
     }
 
-    /// The same for a store that gives back less garbage, too.
+    /// Like `open`, but reclaims space once there are `garbage_bytes_min` bytes of garbage.
     pub(crate) fn open_reclaiming(path: &Path, garbage_bytes_min: u64) -> Result<Self, OpenError> {
         let database = Arc::new(Database::open(path, garbage_bytes_min)?);
         let (deleted, to_reclaim) = mpsc::sync_channel(1);
@@ -87,7 +87,7 @@ impl RocksStore {
         writes.as_ref().and_then(|writes| writes.send(request).ok()).ok_or(WriteError::Closed)
     }
 
-    /// Hands writes to the writer thread, as many at a time as the queue has room for, and waits for all answers.
+    /// Sends writes to the writer thread, as many at a time as fit in the queue, and waits for all results.
     async fn write(&self, writes: Vec<WriteOperation>) -> Result<Vec<WriteOutcome>, WriteError> {
         let mut responses = Vec::new();
         let mut writes = writes.into_iter().peekable();
@@ -112,7 +112,7 @@ impl RocksStore {
         for response in responses {
             match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
-                // All answers are awaited, so that no write of the call happens after its return.
+                // All results are awaited, so that none of the call's writes happens after the call returns.
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -124,16 +124,16 @@ impl RocksStore {
         read(ask(database.as_ref().ok_or(ReadError::Closed)?))
     }
 
-    /// Ends the threads and closes the database.
+    /// Stops the threads and closes the database.
     fn stop(&self) {
         drop(self.writes.lock().take());
         drop(self.reads.lock().take());
         let threads = std::mem::take(&mut *self.threads.lock());
         for thread in threads {
-            // A panicked thread answers no calls; the callers notice the closed channels.
+            // If a thread panicked, its callers notice the closed channels.
             let _ = thread.join();
         }
-        // The writer is gone, so nothing needs the background work that ends here.
+        // The writer has exited, so RocksDB's background work can be cancelled.
         if let Some(database) = &*self.database.read() {
             database.end_compactions();
         }
@@ -222,10 +222,10 @@ fn queue_bytes(write: &WriteOperation) -> u32 {
     WRITE_OVERHEAD_BYTES + u32::try_from(body).unwrap_or(u32::MAX / 2)
 }
 
-/// With more bytes in the queue, writers wait.
+/// Writers wait while the queue holds more bytes than this.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
 /// The writes of a call enter the queue in chunks of about this size.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
-/// With fewer bytes of deleted blocks, no space is reclaimed.
+/// Space is reclaimed only if deleted blocks take at least this many bytes.
 const GARBAGE_BYTES_MIN: u64 = 64 << 20;
 const WRITE_OVERHEAD_BYTES: u32 = 256;

@@ -128,6 +128,6 @@ fn most_blocks_are_deleted_and_their_space_is_free_soon() {
 fn blob_bytes(directory: &TempDir) -> u64 {
     let files = fs::read_dir(directory.path()).unwrap().flatten();
     let blobs = files.filter(|file| file.path().extension().is_some_and(|ending| ending == "blob"));
-    // A file may go while the folder is read.
+    // A file may be deleted while the directory is being listed.
     blobs.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()
 }

@@ -22,7 +22,7 @@ pub(crate) enum WriterRequest {
 
 /// Runs the thread `blocks-rocksdb-write`, until no sender is left or the database is closed.
 ///
-/// `deleted` hears when a look for garbage is due.
+/// Sends a signal on `deleted` when a check for garbage is due.
 pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>, deleted: &SyncSender<()>) {
     let mut poisoned_by = None;
     while let Ok(first) = received.recv() {
@@ -41,12 +41,12 @@ pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>,
         }
         let written = guarded(&mut poisoned_by, "write blocks", || database.write(&writes));
         if database.may_have_garbage() {
-            // With a look under way, the next one is due already.
+            // If the channel is full, a check is already pending.
             let _full = deleted.try_send(());
         }
         let mut outcomes = written.as_ref().map(|written| written.iter().copied()).map_err(Clone::clone);
         for (count, _permit, reply) in waiting {
-            // A caller that stopped waiting doesn't need the answer.
+            // A caller that stopped waiting doesn't need the result.
             let _ = reply.send(match &mut outcomes {
                 Ok(outcomes) => Ok(outcomes.by_ref().take(count).collect()),
                 Err(error) => Err(error.clone()),

@@ -18,13 +18,13 @@ pub(crate) struct ActiveSegment {
     number: u64,
     mark: RecordMagic,
     file: Arc<dyn DiskFile>,
-    /// Where the next record goes.
+    /// The offset of the next record.
     tail: u64,
-    /// Where the staged bytes go.
+    /// The file offset at which the staged bytes will be written.
     staged_from: u64,
     staged: StagedBytes,
     synced: u64,
-    /// The end of the bytes that are synced or on their way to the device.
+    /// The end offset of the bytes that are synced, or whose writeback has started.
     written_back: u64,
     allocated: u64,
     footer: FooterBuilder,
@@ -114,7 +114,7 @@ impl ActiveSegment {
         self.staged_from + self.staged.len() as u64
     }
 
-    /// The space for sealing the segment after one more record, and for beginning the next.
+    /// The space needed to seal the segment after one more record, and to start the next segment.
     pub(crate) fn rolling_bytes(&self) -> u64 {
         (self.records() as u64 + 1) * FOOTER_LINE_BYTES_MAX + TRAILER_BYTES as u64 + RECORDS_FROM
     }
@@ -125,7 +125,7 @@ impl ActiveSegment {
         match self.file.allocate(self.allocated, more) {
             Ok(()) => self.allocated += more,
             Err(error) if is_full(&error) => {
-                // A failed reservation may keep all the space that it found, which other writers need.
+                // A failed reservation may keep all the space that it allocated, which other writers need.
                 let end = self.staged_from;
                 let allocated = self.allocated;
                 self.release()?;
@@ -134,7 +134,7 @@ impl ActiveSegment {
                 }
                 return Ok(SpaceCheck::Refused);
             }
-            // Some file systems can't reserve space. If space is lacking, the write itself fails.
+            // Some file systems can't reserve space. If the disk is full, the write itself fails.
             Err(_) => {}
         }
         Ok(SpaceCheck::Expected)
@@ -167,8 +167,8 @@ impl ActiveSegment {
         Ok((location, written))
     }
 
-    /// Ends a long batch at a page boundary with a void record, if the file prefers whole pages. The void takes only
-    /// spare reserved space before `end_max`.
+    /// Pads a long batch to a page boundary with a void record, if the file prefers whole pages. The padding uses only
+    /// space that is already reserved, and ends by `end_max`.
     pub(crate) fn pad(&mut self, end_max: u64) {
         let Some(page_bytes) = self.file.preferred_page_bytes().map(|bytes| aligned(bytes.get().into())) else {
             return;
@@ -218,7 +218,7 @@ impl ActiveSegment {
         }
     }
 
-    /// Writes the staged bytes behind the bytes written before, and returns their number.
+    /// Appends the staged bytes to the file, and returns their length.
     fn write_staged(&mut self) -> Result<u64, StoreFailure> {
         let write = || format!("write to segment {}", self.number);
         self.file.write_parts_at(&self.staged.parts(), self.staged_from).map_err(StoreFailure::to(write))?;
@@ -256,7 +256,7 @@ pub(crate) fn record_bytes_for(kind: RecordKind, length: u32) -> u64 {
 
 const SUFFIX: &str = ".segment";
 const FOOTER_LINE_BYTES_MAX: u64 = 80;
-/// So many staged bytes are written without waiting for the sync.
+/// Once this many bytes are staged, they are written without waiting for the sync.
 const STAGED_BYTES_MAX: usize = 4 << 20;
-/// A batch has at least so many bytes per byte of padding.
+/// A batch is padded only if it is at least this many times as long as the padding.
 pub(crate) const BATCH_PER_PADDING_MIN: u64 = 16;

@@ -1,8 +1,8 @@
-//! The puts and deletes of a group commit, and the room that a put needs.
+//! The puts and deletes of a group commit, and the free space that a put needs.
 //!
 //! One call of [`Segments::write`] is one group commit: all records are appended, one sync makes them durable, and only
-//! then does the index learn of them. So a put never reports "already present" for bytes that a power cut could still
-//! take.
+//! then is the index updated. So a put never reports "already present" for bytes that could still be lost in a power
+//! cut.
 
 use blockraft_blocks::limits::check_storable_bytes;
 use blockraft_blocks::{Multihash, VouchedBlock, WriteError};
@@ -86,7 +86,7 @@ impl Segments {
         IndexBatch::locating(&self.index, writes.iter().map(name).collect())
     }
 
-    /// Stores a block if afterwards at least the `reserved` bytes of `available_bytes` and of the bound are left.
+    /// Stores a block if that leaves the `reserved` bytes free, both in `available_bytes` and below the size limit.
     fn put(
         &mut self,
         batch: &mut IndexBatch,
@@ -130,7 +130,7 @@ impl Segments {
         };
         let bytes = kind.record_bytes(block.bytes().len() as u32);
         if self.reserve(bytes)? == SpaceCheck::Refused {
-            // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
+            // The reported free space doesn't reflect a quota. The remaining puts of this group commit don't try again.
             *available_bytes = 0;
             return Ok(Written::Full { free_bytes: 0 });
         }
@@ -159,7 +159,7 @@ impl Segments {
         self.file_bytes() + more.saturating_sub(self.active.reserved_bytes()) <= files_max
     }
 
-    /// Whether `needed` more bytes fit beside the live records, but not beside the files.
+    /// Whether `needed` more bytes would fit within `files_max` only after compaction has removed the dead records.
     fn needs_compaction_for(&self, needed: u64, files_max: u64) -> bool {
         !self.fits(needed, files_max) && self.space.live_bytes() + needed <= files_max
     }
@@ -172,5 +172,5 @@ struct ReservedBytes {
     of_size_limit: u64,
 }
 
-/// Fewer blocks are looked up one by one, which needs no view of the index.
+/// Fewer blocks than this are looked up one by one, which avoids creating a view of the index.
 const LOCATED_TOGETHER_MIN: usize = 8;

@@ -1,7 +1,8 @@
-//! Completes the index for records before its covered place.
+//! Completes the index for records that precede its checkpoint.
 //!
-//! A [`DeadRecordTracking::Unlisted`] segment lacks graves; a [`DeadRecordTracking::Unread`] segment may lack blocks too. Both need the
-//! tombstones of all later segments. Each step can be repeated, and the marks go last, so a crash does no harm.
+//! For a [`DeadRecordTracking::Unlisted`] segment, the index lacks the `DeadRecords` rows; for a
+//! [`DeadRecordTracking::Unread`] segment, it may lack blocks too. Both need the tombstones of all later segments. Each
+//! step is idempotent, and the tracking states are updated last, so a crash does no harm.
 
 use crate::batch::IndexBatch;
 use crate::failure::StoreFailure;
@@ -9,7 +10,7 @@ use crate::format::{FooterEntry, RecordKind};
 use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking};
 use crate::space::SpaceAccounting;
 
-/// The changes that the index lacks for `entries` of `segment`.
+/// The index changes that are still missing for the `entries` of `segment`.
 pub(crate) fn backfill(
     index: &BlockIndex,
     space: &SpaceAccounting,

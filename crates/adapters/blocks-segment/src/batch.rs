@@ -36,7 +36,7 @@ impl IndexBatch {
         Self { index: index.clone(), locations, dead_record_rows, tombstone_bytes: BTreeMap::new(), tracking: None }
     }
 
-    /// A batch that has located `names` with one look-up.
+    /// Creates a batch, and fetches the locations of `names` with one index lookup.
     pub(crate) fn locating(index: &BlockIndex, names: Vec<Multihash>) -> Result<Self, StoreFailure> {
         let found = index.get_many(&names).map_err(StoreFailure::of_index("read"))?;
         let locations = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
@@ -56,7 +56,7 @@ impl IndexBatch {
         self.locations.get(multihash).is_some_and(|(before, after)| before != after)
     }
 
-    /// Notes a new record of a block. The record before, if any, is dead.
+    /// Adds a new record of a block. The block's previous record, if any, becomes dead.
     pub(crate) fn add_block(&mut self, multihash: &Multihash, at: BlockLocation) -> Result<(), StoreFailure> {
         self.supersede(multihash, Some(at))
     }
@@ -72,7 +72,7 @@ impl IndexBatch {
         *self.tombstone_bytes.entry(segment).or_default() += bytes;
     }
 
-    /// Points the grave of a block, if any, to a tombstone in `segment`, unless a later one is known.
+    /// Points the block's `DeadRecords` row, if any, to a tombstone in `segment`, unless a later tombstone is known.
     pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let dead_records = self.dead_records_mut(multihash)?;
         dead_records.tombstone = dead_records.tombstone.max((!dead_records.segments.is_empty()).then_some(segment));
@@ -94,7 +94,7 @@ impl IndexBatch {
         Ok(())
     }
 
-    /// Takes a segment that is [`DeadRecordTracking::Emptying`] out of the grave of a block.
+    /// Removes a segment that is [`DeadRecordTracking::Emptying`] from the block's `DeadRecords` row.
     pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let dead_records = self.dead_records_mut(multihash)?;
         dead_records.segments.retain(|listed| *listed != segment);
@@ -104,7 +104,7 @@ impl IndexBatch {
         Ok(())
     }
 
-    /// Sets the tracking of one segment.
+    /// Sets the dead record tracking state of one segment.
     pub(crate) fn set_tracking(&mut self, segment: u64, tracking: DeadRecordTracking) {
         self.tracking = Some((segment, tracking));
     }
@@ -153,7 +153,7 @@ impl IndexBatch {
         for (multihash, (before, after)) in &self.dead_record_rows {
             if before.tombstone != after.tombstone {
                 let bytes = RecordKind::Tombstone(*multihash).record_bytes(0);
-                // After a second put of the block, the tombstone may have gone with its segment.
+                // After a second put of the block, the tombstone's segment may have been removed.
                 change(before.tombstone.filter(|segment| space.usage(*segment).is_some()), &|usage| {
                     usage.needed_tombstone_bytes = usage.needed_tombstone_bytes.saturating_sub(bytes);
                 });
@@ -169,7 +169,7 @@ impl IndexBatch {
         usages
     }
 
-    /// Sets the location of a block. The record before, if any, is dead.
+    /// Sets the location of a block. The block's previous record, if any, becomes dead.
     pub(crate) fn supersede(&mut self, multihash: &Multihash, by: Option<BlockLocation>) -> Result<(), StoreFailure> {
         if let Some(dead) = core::mem::replace(self.location_mut(multihash)?, by) {
             self.add_dead(multihash, dead.segment)?;

@@ -4,8 +4,9 @@
 //! file is removed.
 //!
 //! A tombstone is live as long as an older segment may hold a record of the deleted block. A live tombstone is copied
-//! too. The block's grave in the index lists these segments. Compaction takes a segment out of the graves before its
-//! file goes, and so marks the segment in the same batch: behind a marked segment, all tombstones are live.
+//! too. The block's `DeadRecords` row in the index lists these segments. Compaction removes a segment from those rows
+//! before it deletes the file, so it marks the segment as `Emptying` in the same batch. All tombstones in segments
+//! after a marked one count as live.
 //!
 //! A segment with unreadable data is kept: a disk that recovers may still return the data.
 
@@ -34,14 +35,14 @@ use crate::segments::{IndexFlush, MoreFiles, Segments};
 pub enum CompactionThreshold {
     /// Half of the segment: for compaction in the background.
     Lazy,
-    /// A tenth of the segment, and the active segment counts too: for lack of space, or on request.
+    /// A tenth of the segment, including the active segment: used when space is short, or on request.
     Thorough,
 }
 
 impl Segments {
     /// Whether [`compact`](Self::compact) has work to do.
     ///
-    /// While too many files are open, or its copies find no room, compaction is put off until the next
+    /// While too many files are open, or there is no space for the copies, compaction is postponed until the next
     /// [`write`](Self::write).
     #[must_use]
     pub fn has_compaction_due(&self, threshold: CompactionThreshold) -> bool {
@@ -61,8 +62,8 @@ impl Segments {
         self.guarded(|segments| segments.compact_step(threshold))
     }
 
-    /// In a bounded store, does a few more steps on segments without live blocks. A batch of puts can fill several
-    /// segments, so that one step per batch would fall behind.
+    /// In a store with a size limit, runs a few more compaction steps on segments without live blocks. A batch of puts
+    /// can fill several segments, so one step per batch would fall behind.
     pub(crate) fn remove_dead(&mut self) -> Result<(), WriteError> {
         for _ in 0..DEAD_STEPS_MAX {
             let next = self.compaction.as_ref().map(|emptied| emptied.segment);
@@ -81,7 +82,7 @@ impl Segments {
             self.roll_if_outgrown(0)?;
         }
         if self.more_files == MoreFiles::Refused {
-            // The copies would make the active segment outgrow its bounds further.
+            // The copies would make the active segment exceed its limits even further.
             return Ok(());
         }
         let emptied = match self.compaction.take() {
@@ -107,7 +108,8 @@ impl Segments {
                     emptied.left.push_front(entry);
                     break;
                 }
-                // The other records of a removed file can't wait for a repair.
+                // The file was removed, so its other records must be copied now, without waiting for this block's
+                // repair.
                 RecordOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
                 RecordOutcome::Unreadable(multihash) => unreadable = Some(multihash),
             }
@@ -122,10 +124,11 @@ impl Segments {
         Ok(())
     }
 
-    /// Chooses a segment and lists its records. If the list can't be read, the segment is held instead.
+    /// Chooses a segment and lists its records. If the list can't be read, the segment is excluded from compaction
+    /// instead.
     fn next_to_empty(&mut self, threshold: CompactionThreshold) -> Result<Option<CompactionSource>, StoreFailure> {
         let Some(segment) = self.worth_emptying(threshold) else { return Ok(None) };
-        // A compaction that stops halfway would keep wholly dead segments waiting.
+        // A compaction that stops halfway would delay the removal of completely dead segments.
         let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
         let is_active = segment == self.active.number();
         if (is_active || live_bytes > 0) && !self.find_space(live_bytes.min(self.options.extent_bytes))? {
@@ -151,13 +154,14 @@ impl Segments {
         Ok(emptied)
     }
 
-    /// Reserves space for copies of `bytes`. If refused, puts compaction off and returns false.
+    /// Reserves `bytes` of space for copies. If the file system refuses, postpones compaction and returns false.
     fn find_space(&mut self, bytes: u64) -> Result<bool, StoreFailure> {
         self.space_to_compact = self.reserve(bytes)?;
         Ok(self.space_to_compact == SpaceCheck::Expected)
     }
 
-    /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
+    /// Excludes a segment from compaction because the block `damaged` is corrupt, or with `None`, because unknown
+    /// blocks are.
     fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         let block = damaged.map(tracing::field::display);
         warn!(segment, block, "segment_not_compacted_for_damage");
@@ -173,7 +177,7 @@ impl Segments {
             (CompactionThreshold::Lazy, Some(size_limit)) if size_limit.is_pressing(live_bytes, file_bytes) => {
                 THOROUGH_PERCENT
             }
-            // The oldest blocks are deleted first, so the rest of a half dead segment is about to die too.
+            // The oldest blocks are deleted first, so the rest of a half-dead segment will soon be deleted too.
             (CompactionThreshold::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
             (CompactionThreshold::Lazy, _) => 50,
         };
@@ -261,8 +265,9 @@ impl Segments {
         Ok(may_have_records && is_latest && batch.locate(multihash)?.is_none())
     }
 
-    /// A verified body and its checksum. The checksum in the record's header proves the body. If the header is lost, or
-    /// the block was found damaged before, the hash does. A failed read is tried again, since the failure may pass.
+    /// Reads and verifies a record's body, and returns it with its checksum. The body is verified by the checksum in
+    /// the record's header, or by its hash if the header is lost or the block was found damaged before. A failed read
+    /// is retried, since the failure may be transient.
     fn read_intact(
         &self,
         from: &CompactionSource,
@@ -327,9 +332,10 @@ enum RecordOutcome {
     Unreadable(Multihash),
 }
 
-/// So many records are examined before waiting writes go first. Each costs up to two index look-ups, even if dead.
+/// The most records that one step examines before waiting writes get to run. Each record, even a dead one, costs up to
+/// two index lookups.
 const STEP_RECORDS_MAX: usize = 512;
-/// So many further steps without copies of blocks may go before waiting writes.
+/// The most extra steps on segments without live blocks before waiting writes get to run.
 const DEAD_STEPS_MAX: usize = 16;
 /// How often compaction tries to read a body.
 const READS_MAX: usize = 2;

@@ -1,4 +1,4 @@
-//! The segment that a compaction empties: its live blocks move, and its file goes.
+//! The segment that a compaction empties: its live blocks are copied, and then its file is deleted.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The interface to the disk: one directory of files, reduced to the needs of segments.
+//! The interface to the disk: one directory of files, with only the operations that segments need.
 //!
 //! All calls block. [`DirectoryDisk`] is a real directory; [`MemoryDisk`] loses power on demand, so that tests and
 //! simulators put the production code through power cuts.

@@ -1,4 +1,4 @@
-//! A failed attempt with the system's error.
+//! The store's internal error: the failed operation and the system's error.
 
 use std::io;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ pub(crate) struct StoreFailure {
 }
 
 impl StoreFailure {
-    /// For `map_err`: names the attempt.
+    /// Returns a `map_err` closure that adds the description of the failed operation.
     pub(crate) fn to<S: Into<String>>(attempt: impl FnOnce() -> S) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { attempt: attempt().into(), source, is_of_index: false }
     }
 
-    /// For `map_err`: names what was to be done with the index.
+    /// Returns a `map_err` closure for a failed index operation, which `verb` names.
     pub(crate) fn of_index(verb: &'static str) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { attempt: format!("{verb} the block index"), source, is_of_index: true }
     }

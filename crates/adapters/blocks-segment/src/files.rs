@@ -48,7 +48,7 @@ impl SegmentFiles {
         self.state.lock().segments.contains_key(&segment)
     }
 
-    /// The segments whose files have left the directory, newest first.
+    /// The segments whose files are no longer in the directory, newest first.
     pub(crate) fn missing(&self) -> io::Result<Vec<u64>> {
         let known: Vec<u64> = self.state.lock().segments.keys().rev().copied().collect();
         let listed: BTreeSet<u64> = self.disk.list()?.iter().filter_map(|name| segment_of(name)).collect();
@@ -56,7 +56,7 @@ impl SegmentFiles {
     }
 
     pub(crate) fn is_missing(&self, segment: u64) -> bool {
-        // In this order: compaction forgets a segment before it removes the file.
+        // The order of the checks matters: compaction forgets a segment before it removes the file.
         self.disk.open(&file_name(segment)).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
             && self.contains(segment)
     }
@@ -67,7 +67,7 @@ impl SegmentFiles {
         self.keep(segment, file);
     }
 
-    /// Forgets a segment. Callers that hold its file go on reading.
+    /// Forgets a segment. Callers that hold its file can continue to read.
     pub(crate) fn remove(&self, segment: u64) {
         let mut state = self.state.lock();
         let closed = state.close(segment);
@@ -95,13 +95,13 @@ impl SegmentFiles {
         self.make_way(|| self.disk.create(&file_name(last + 1)))
     }
 
-    /// Opens as many files as a flush of the index needs, each of them the file of `segment`. Closing them makes room
-    /// for the index.
+    /// Opens the file of `segment` as many times as an index flush needs file descriptors. Closing these files frees
+    /// the descriptors for the index.
     pub(crate) fn open_spare(&self, segment: u64) -> io::Result<Vec<Arc<dyn DiskFile>>> {
         (0..SPARE_FILES).map(|_| self.make_way(|| self.disk.open(&file_name(segment)))).collect()
     }
 
-    /// Opens a file. While too many are open, closes cached files to make room.
+    /// Opens a file. While too many files are open, closes cached ones and retries.
     fn make_way(&self, open: impl Fn() -> io::Result<Arc<dyn DiskFile>>) -> io::Result<Arc<dyn DiskFile>> {
         loop {
             match open() {
@@ -161,7 +161,7 @@ impl OpenFileCache {
     }
 }
 
-/// `None` instead of the error for a file that is gone.
+/// Converts the error for a missing file to `None`.
 pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -1,4 +1,4 @@
-//! The bytes of a segment file, version 1, as plain data: encoding and decoding that is total on any input.
+//! The segment file format, version 1. Encoding and decoding do no I/O, and decoding handles any input without a panic.
 //!
 //! ```text
 //!        0  segment header, again at 2048        magic, version, number, mark, CRC
@@ -7,9 +7,9 @@
 //! end - 64  trailer (sealed segments only)       magic, version, where the table is, CRCs
 //! ```
 //!
-//! Every record begins with its segment's *mark*, eight random bytes. After damage, a scan searches for the next mark.
-//! A client can't forge a record inside a block's bytes without guessing the mark. All numbers are little-endian;
-//! checksums are CRC32C.
+//! Every record begins with its segment's *mark* (`RecordMagic`), eight random bytes. After damage, a scan searches for
+//! the next mark. A client can't forge a record inside a block's bytes without guessing the mark. All numbers are
+//! little-endian; checksums are CRC32C.
 
 mod fields;
 pub mod footer;

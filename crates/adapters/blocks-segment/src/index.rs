@@ -1,9 +1,9 @@
 //! The location of each block, kept in a [`Table`] that can always be rebuilt from the segments.
 //!
-//! A row is written only for a durable record. The same batch also records how far the table covers the segments, so
-//! that after a crash exactly the records behind that place are read again.
+//! A row is written only for a durable record. The same batch also stores a checkpoint, the position up to which the
+//! segments are indexed, so that after a crash exactly the later records are replayed.
 //!
-//! A block with dead records has a second row, its [`DeadRecords`], which tells how long its tombstone is needed.
+//! A block with dead records has a second row, its [`DeadRecords`], which determines how long its tombstone is needed.
 
 use std::io;
 use std::sync::Arc;
@@ -29,17 +29,17 @@ pub(crate) struct BlockLocation {
     pub(crate) length: u32,
 }
 
-/// A place in the sequence of all records.
+/// A position in the sequence of all records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RecordPosition {
     pub(crate) segment: u64,
     pub(crate) offset: u64,
 }
 
-/// How far the table covers the segments, and its number of blocks.
+/// The position up to which the segments are indexed, and the number of indexed blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IndexCheckpoint {
-    /// The table holds all records before this place.
+    /// The table holds all records before this position.
     pub(crate) up_to: RecordPosition,
     /// How many blocks the table knows.
     pub(crate) blocks: u64,
@@ -52,23 +52,25 @@ pub(crate) struct SegmentUsage {
     pub(crate) live_bytes: u64,
     /// Bytes of tombstones.
     pub(crate) tombstone_bytes: u64,
-    /// Bytes of the tombstones to which a grave points.
+    /// Bytes of the tombstones to which a `DeadRecords` row points.
     pub(crate) needed_tombstone_bytes: u64,
     pub(crate) tracking: DeadRecordTracking,
 }
 
-/// Whether graves list all dead block records of a segment. If not, any tombstone in a later segment may be needed.
+/// Whether the `DeadRecords` rows list all dead block records of a segment. If not, any tombstone in a later segment
+/// may be needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DeadRecordTracking {
     #[default]
     Complete = 0,
-    /// Compaction has begun. No grave lists the records that it has examined.
+    /// Compaction has begun. The records that it has examined are no longer listed in `DeadRecords` rows.
     Emptying = 1,
-    /// A part was damaged when the index learned of the segment.
+    /// Part of the segment was damaged when the segment was indexed.
     Gaps = 2,
-    /// Version 1 indexed the segment, and had no graves.
+    /// The segment was indexed with index version 1, which had no `DeadRecords` rows.
     Unlisted = 3,
-    /// The index may lack live records, because of a read error or a lost header. Each opening tries again.
+    /// The index may lack live records, because of a read error or a lost header. The segment is read again whenever
+    /// the store is opened.
     Unread = 4,
 }
 
@@ -78,16 +80,16 @@ impl DeadRecordTracking {
     }
 }
 
-/// The dead records of a block, which a rebuild would take for live without a later record.
+/// The dead records of a block. Without a later record or tombstone, an index rebuild would treat them as live.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeadRecords {
-    /// The segments with dead records. Without any, the grave has no row.
+    /// The segments with dead records. If there are none, no row is stored.
     pub(crate) segments: SmallVec<u64, 2>,
     /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
     pub(crate) tombstone: Option<u64>,
 }
 
-/// The index over its table. Clones share the table.
+/// The block index, stored in a table. Clones share the table.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockIndex {
     table: Arc<dyn Table>,
@@ -126,7 +128,7 @@ impl BlockIndex {
         )
     }
 
-    /// Blocks behind `after`, in order.
+    /// Lists up to `limit` blocks that follow `after`, in order.
     pub(crate) fn list(&self, after: Option<Multihash>, limit: usize) -> io::Result<Vec<(Multihash, BlockLocation)>> {
         let first = after.map_or_else(|| vec![ROW], |after| next_key(&row_key(&after)));
         let rows = self.scan(&first, &[ROW + 1], limit)?;
@@ -293,7 +295,7 @@ fn decode_checkpoint(value: &[u8]) -> Option<IndexCheckpoint> {
 /// Version 1 is upgraded in place. A later version is not read but rebuilt.
 const VERSION: u16 = 2;
 
-// The first byte of a key. Keys of one kind stand together.
+// The first byte of a key. It groups the keys by kind.
 const CHECKPOINT: u8 = b'c';
 const DEAD_RECORDS: u8 = b'g';
 const ROW: u8 = b'm';

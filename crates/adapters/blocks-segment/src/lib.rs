@@ -39,7 +39,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3, built on `blockraft-blocks`. It is independent of Raft and needs no async runtime.
+//! The crate is built on `blockraft-blocks`. It is independent of Raft and needs no async runtime.
 //!
 //! # When not to use it
 //!

@@ -4,16 +4,16 @@
 use rustix::process::{Resource, getrlimit};
 use thiserror::Error;
 
-/// Sizes and bounds of a segment store.
+/// Sizes and limits of a segment store.
 ///
 /// The default is right for block sizes from 1 KiB to 2 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// The largest size of a segment: before a record would exceed it, the segment is sealed and the next begun. Only a
-    /// single larger block may exceed the size, or deletes while no more files may be opened. 64 KiB to 1 GiB; 256 MiB
-    /// by default.
+    /// The largest size of a segment: before a record would exceed it, the segment is sealed and the next begun. A
+    /// segment exceeds this size only if it holds a single larger block, or if deletes are appended while no more files
+    /// can be opened. 64 KiB to 1 GiB; 256 MiB by default.
     pub segment_bytes_max: u64,
-    /// The most records in a segment, which bounds the memory for building its footer. At least 16; 65,536 by default.
+    /// The most records in a segment, which limits the memory for building its footer. At least 16; 65,536 by default.
     pub segment_records_max: usize,
     /// Space is reserved from the file system in pieces of this size; 32 MiB by default.
     pub extent_bytes: u64,
@@ -21,32 +21,32 @@ pub struct Options {
     /// other writers on the same file system, such as the log. To compact on a full disk, the store needs a reserve
     /// larger than a segment; 512 MiB by default.
     pub reserve_bytes: u64,
-    /// Compaction copies at most about this much before waiting puts go first; 4 MiB by default.
+    /// Compaction copies at most about this much before it lets waiting puts run; 4 MiB by default.
     pub compaction_step_bytes: u64,
 }
 
 /// How many idle files a store keeps open, and how much of the index files it caches.
 ///
-/// Files in use may come on top.
+/// Files in use don't count towards these limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OpenFiles {
-    /// Files of segments. Reading a block from any other segment opens its file first.
+    /// The number of segment files to keep open. Reading a block from any other segment opens its file first.
     pub segments: usize,
-    /// Files of the index.
+    /// The number of index files to keep open.
     pub index: usize,
     /// Bytes of the index's read cache; 32 MiB by default.
     pub index_cache_bytes: usize,
 }
 
 impl OpenFiles {
-    /// Keeps up to `segments` files of segments open, and the default number of files of the index.
+    /// Keeps up to `segments` segment files open, and the default number of index files.
     #[must_use]
     pub fn new(segments: usize) -> Self {
         Self { segments, ..Self::default() }
     }
 
-    /// Sets the number of files of the index.
+    /// Sets the number of index files to keep open.
     #[must_use]
     pub const fn with_index(self, index: usize) -> Self {
         Self { index, ..self }
@@ -60,8 +60,8 @@ impl OpenFiles {
 }
 
 impl Default for OpenFiles {
-    /// A part of the files that the process may have open in all at this moment: a quarter for segments, and at most
-    /// 4,096; an eighth for the index, and at most 1,024.
+    /// Uses a share of the process's current limit on open files: a quarter for segments, but at most 4,096, and an
+    /// eighth for the index, but at most 1,024.
     fn default() -> Self {
         // Windows has no such limit.
         #[cfg(windows)]
@@ -111,5 +111,5 @@ impl Default for Options {
 /// More open files wouldn't make reads noticeably faster.
 const SEGMENTS_MAX: usize = 4_096;
 
-/// Tables of 64 GiB in all.
+/// Enough for 64 GiB of index files.
 const INDEX_MAX: usize = 1_024;

@@ -23,7 +23,7 @@ pub struct SegmentReader {
     index: BlockIndex,
     files: SegmentFiles,
     damaged: Mutex<HashMap<Multihash, BlockLocation>>,
-    /// The stretches without records that the opening found: their beginnings, and their end offsets.
+    /// The ranges without readable records that recovery found, as a map from start position to end offset.
     lost: OnceLock<BTreeMap<RecordPosition, u64>>,
     /// How many damaged blocks reads have found in each segment.
     findings: Mutex<HashMap<u64, u64>>,
@@ -111,8 +111,8 @@ impl SegmentReader {
         let header_bytes = kind.header_bytes() as usize;
         let length = header_bytes + bytes_max.min(location.length as usize);
         let Some(record) = self.read_at(&location, location.offset, length)? else { return Ok(None) };
-        // The mark is taken from the record itself. It serves to find records in damaged segments; here the index gives
-        // the offset, and the header's own checksum covers offset, multihash and length.
+        // The record magic is taken from the record itself. It is only needed to find records in damaged segments; here
+        // the index gives the offset, and the header's own checksum covers offset, multihash and length.
         let mark = record.first_chunk().copied().map(RecordMagic);
         let header = mark.and_then(|mark| RecordHeader::decode(&record, mark, location.offset));
         let Some(header) = header.filter(|header| header.kind == kind && header.length == location.length) else {
@@ -174,7 +174,7 @@ impl SegmentReader {
         nearest.is_some_and(|(from, to)| from.segment == segment && offset < *to)
     }
 
-    /// Sets the stretches without records, once, at the end of the opening.
+    /// Sets the ranges without readable records. Called once, at the end of recovery.
     pub(crate) fn set_lost(&self, lost: BTreeMap<RecordPosition, u64>) {
         self.lost.get_or_init(|| lost);
     }
@@ -185,12 +185,12 @@ impl SegmentReader {
         self.damaged.lock().len()
     }
 
-    /// Hands over the damaged copies, for another reader of the same segments.
+    /// Removes and returns the known damaged copies, to pass them to another reader of the same segments.
     pub(crate) fn take_damaged(&self) -> HashMap<Multihash, BlockLocation> {
         core::mem::take(&mut self.damaged.lock())
     }
 
-    /// Remembers a damaged copy, and returns whether the damage is news.
+    /// Remembers a damaged copy, and returns whether the damage is new.
     pub(crate) fn remember_damaged(&self, multihash: Multihash, location: BlockLocation) -> bool {
         let mut damaged = self.damaged.lock();
         damaged.len() < DAMAGED_MAX && damaged.insert(multihash, location) != Some(location)
@@ -219,7 +219,7 @@ impl SegmentReader {
 
     /// `None` if the copy can't be read or has other bytes.
     fn read(&self, multihash: &Multihash, location: &BlockLocation) -> Result<Option<Block>, ReadError> {
-        // The hash proves more than the record's checksum could.
+        // Verifying the hash is a stronger check than the record's checksum.
         Ok(self.read_body(multihash, location)?.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
     }
 
@@ -244,7 +244,7 @@ impl SegmentReader {
     /// The record's segment; `None` if it can't be opened.
     fn file_of(&self, location: &BlockLocation) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
         match self.files.open(location.segment) {
-            // The limit of open files is no sign of damage.
+            // Reaching the limit on open files doesn't indicate damage.
             Err(error) if are_too_many_open(&error) => {
                 let attempt = format!("open segment {}", location.segment);
                 Err(ReadError::Failed { attempt, source: Arc::new(error) })

@@ -1,6 +1,6 @@
-//! Replaces a damaged index, at the opening or while the store runs.
+//! Replaces a damaged index, when the store is opened or while it runs.
 //!
-//! A rebuild is an opening without an index, as after a crash of the process. The directory stays locked meanwhile.
+//! A rebuild reopens the segments without an index, as after a process crash. The directory stays locked meanwhile.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -42,8 +42,9 @@ impl IndexRebuilder {
         }
     }
 
-    /// Opens `segments` anew if their index is damaged, and returns whether they have a new index. A failed rebuild
-    /// poisons the store, and so does one that misses records: callers look for lost blocks only after an opening.
+    /// Reopens `segments` if their index is damaged, and returns whether they have a new index. A failed rebuild
+    /// poisons the store. So does a rebuild that misses records, because callers check for lost blocks only after they
+    /// open the store.
     pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &CurrentReader) -> bool {
         if !self.health.is_damaged() || segments.is_poisoned_for_good {
             return false;
@@ -55,7 +56,8 @@ impl IndexRebuilder {
             return false;
         };
         self.rebuilds_left = rebuilds_left;
-        // The database closes with its last user. Poisoned segments never use the placeholders.
+        // The database closes when its last handle is dropped. The placeholders are never used, because the segments
+        // are poisoned.
         *reader.0.write() = None;
         let damaged = segments.reader.take_damaged();
         segments.index = BlockIndex::new(Arc::new(MemoryTable::new()));
@@ -67,7 +69,8 @@ impl IndexRebuilder {
         let incomplete = incomplete_segments(segments, &rebuilt);
         if !incomplete.is_empty() {
             error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
-            // The next opening needs the synced end. The store is poisoned whether or not the write succeeds.
+            // The next recovery needs to know up to where the segments were synced. The store is poisoned whether or
+            // not the write succeeds.
             let checkpoint = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
             let _ = rebuilt.index.write([], [], [], checkpoint).and_then(|()| rebuilt.index.flush());
             return false;

@@ -1,26 +1,27 @@
-//! Opens a store: tells damage from a torn tail, and brings the index up to date.
+//! Opens a store: distinguishes damage from a torn tail, and brings the index up to date.
 //!
 //! Only the last segment can have a torn tail. To find its beginning, each record says up to which offset the segment
 //! was synced when the record was written, and the index says the same. The highest such offset is the synced end.
 //!
 //! - Before the synced end, unreadable data is damage. Recovery reports it, and keeps damaged blocks in the index, so
 //!   that a read says "damaged" and a put repairs the block.
-//! - Behind the synced end, data was never acknowledged, or only by the very last sync. Intact records stay; the rest
+//! - After the synced end, data was never acknowledged, or only by the very last sync. Intact records stay; the rest
 //!   becomes void or is cut off.
 //!
-//! A file that ends before its synced end takes no more records, so that every later opening sees where it ends. Blocks
-//! that the index places in a gap or beyond the end of a file count as damaged without a read.
+//! A file that ends before its synced end takes no more records, so that every later recovery sees where it ends.
+//! Blocks that the index places in a gap or beyond the end of a file count as damaged without a read.
 //!
-//! After a failed sync, the system takes the unwritten pages for clean: it returns them to readers, but never writes them.
-//! Recovery therefore first reconciles the last segment with the disk. Since not every system or [`Disk`] can do that,
-//! intact records behind the synced end are also written once more before the next sync.
+//! After a failed sync, the kernel treats the unwritten pages as clean: it returns them to readers, but never writes
+//! them. Recovery therefore first reconciles the last segment with the disk. Since not every system or [`Disk`] can do
+//! that, intact records after the synced end are also written once more before the next sync.
 //!
 //! The synced end may lag by one group commit. If the last commit before a crash was acknowledged and then damaged on
-//! disk, recovery takes the damage for a torn tail. An application that must not miss such a loss needs a list of
+//! disk, recovery mistakes the damage for a torn tail. An application that must not miss such a loss needs a list of
 //! multihashes of its own.
 //!
-//! A read error proves no torn tail. If it stays after retries, the segment is neither cut nor compacted, and the first
-//! opening that can read the segment adds its blocks to the index. Blocks that it deleted may stay present.
+//! A read error is not evidence of a torn tail. If the error persists after retries, the segment is neither truncated
+//! nor compacted, and the first recovery that can read the segment adds its blocks to the index. Blocks that the
+//! segment's tombstones deleted may stay present.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -56,7 +57,7 @@ use crate::space::SpaceAccounting;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// The directory has no segment, though a store has to exist.
+    /// The directory has no segment, but the caller asked for an existing store.
     #[error("{path} holds no segments: refusing to create an empty store, because data may have been lost")]
     Missing {
         /// The directory.
@@ -100,7 +101,7 @@ impl Segments {
         Self::open_bounded(disk, table, options, OpenFiles::default())
     }
 
-    /// As [`open`](Self::open), with the given bound on the files that stay open.
+    /// As [`open`](Self::open), with the given limit on open files.
     ///
     /// # Errors
     ///
@@ -139,7 +140,7 @@ struct StoreRecovery {
     /// Records with damaged bodies, live or dead.
     damaged: Vec<(Multihash, BlockLocation)>,
     recovered: RecoveryReport,
-    /// The segments that got their backfill, each with its tracking from now on.
+    /// The segments whose index rows were backfilled, each with its new tracking state.
     backfilled: Vec<(u64, DeadRecordTracking)>,
     /// The segments in which read errors hide records, in order.
     failing: Vec<u64>,
@@ -229,7 +230,8 @@ impl StoreRecovery {
         Ok(Segments::from_parts(SegmentsInit { disk, index, reader, options, active, space, blocks, recovered }))
     }
 
-    /// The gaps, and all that lies beyond the ends of files. New records will be written from `tail` on.
+    /// The ranges without readable records: the gaps, and everything past the end of each file. New records will be
+    /// written from `tail` on.
     fn lost_stretches(&self, tail: RecordPosition) -> BTreeMap<RecordPosition, u64> {
         let gaps = self.recovered.gaps.iter().map(|&DamagedRange { segment, offset, bytes }| {
             (RecordPosition { segment, offset }, RecordPosition { segment, offset: offset + bytes }.min(tail).offset)
@@ -244,9 +246,9 @@ impl StoreRecovery {
             && self.space.usage(segment).is_some_and(|usage| !usage.tracking.needs_backfill())
     }
 
-    /// The numbers and marks of all segments with a readable header, in order.
+    /// The numbers and record magics of all segments with a readable header, in order.
     fn read_headers(&mut self) -> Result<Vec<(u64, RecordMagic)>, OpenError> {
-        // After a mere crash of the process, names may exist that a power cut would still take.
+        // After a process crash, the directory may have unsynced entries that a power cut could still lose.
         self.disk.sync_directory().map_err(StoreFailure::to(|| "sync the directory"))?;
         let names = self.disk.list().map_err(StoreFailure::to(|| "list the directory"))?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment_of(name)).collect();
@@ -285,7 +287,7 @@ impl StoreRecovery {
         Ok(segments)
     }
 
-    /// Takes the accounts of the segments from the index, once the headers are read.
+    /// Loads the usage of each segment from the index, once the headers are read.
     fn read_usages(&mut self) -> Result<(), StoreFailure> {
         let unreadable = self.recovered.lost_segments.clone();
         for (segment, mut usage) in self.index.usages().map_err(StoreFailure::of_index("read"))? {
@@ -298,7 +300,8 @@ impl StoreRecovery {
         unreadable.into_iter().try_for_each(|segment| self.note_unread(RecordPosition { segment, offset: u64::MAX }))
     }
 
-    /// Marks a segment with an unreadable stretch before `end`, unless the index knows the records there.
+    /// Marks a segment as `Unread` because of an unreadable range before `end`, unless the records there are already
+    /// indexed.
     fn note_unread(&mut self, end: RecordPosition) -> Result<(), StoreFailure> {
         if end <= self.checkpoint.up_to {
             return Ok(());
@@ -316,7 +319,7 @@ impl StoreRecovery {
         batch.write(&mut self.space, &mut self.checkpoint.blocks, self.checkpoint.up_to).map(drop)
     }
 
-    /// Takes the marks off the segments that the index knows whole by now. All records end at `tail`.
+    /// Updates the tracking state of the segments that are now completely indexed. All records end at `tail`.
     fn end_backfill(&mut self, tail: RecordPosition) -> Result<(), StoreFailure> {
         self.checkpoint.up_to = tail;
         // Newest first: a change of the oldest untracked segment ranks all segments again.
@@ -330,7 +333,8 @@ impl StoreRecovery {
         Ok(())
     }
 
-    /// Keeps compaction from unread records, and from older tombstones, whose copies would delete unread blocks.
+    /// Excludes segments with unread records from compaction, and also older tombstones, whose copies would delete
+    /// unread blocks.
     fn hold_unread(&mut self) {
         let is_held = |segment: &u64| {
             let usage = self.space.usage(*segment).unwrap_or_default();
@@ -442,8 +446,7 @@ impl StoreRecovery {
             // Perhaps not even the header was synced.
             file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(StoreFailure::to(resume))?;
         }
-        // After a mere crash of the process, the file may hold unsynced data, which must be durable before the index
-        // learns of it.
+        // After a process crash, the file may hold unsynced data, which must be durable before it is indexed.
         file.sync_data().map_err(StoreFailure::to(resume))?;
         self.replay(number, &entries, tail)?;
         Ok(Some(ActiveSegment::resume(number, mark, file.into_inner(), tail, &entries)))
@@ -530,7 +533,8 @@ impl StoreRecovery {
         self.write(batch)
     }
 
-    /// Reports damaged records that the index points to. The blocks of the others were put again or deleted since.
+    /// Reports the damaged records that the index points to. Other damaged records don't matter: their blocks were put
+    /// again or deleted since.
     fn report_damage(&mut self) -> io::Result<()> {
         for (multihash, at) in std::mem::take(&mut self.damaged) {
             if self.index.get(&multihash)? == Some(at) {
@@ -551,7 +555,7 @@ impl StoreRecovery {
     }
 }
 
-/// The end of the last stretch that a read error may have turned into a gap or a torn record.
+/// The end of the last range that a read error may have turned into a gap or a torn record.
 fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option<u64> {
     let is_hidden = |found: &&ScannedRegion| match found {
         ScannedRegion::Record { entry, body, .. } => *body == BodyStatus::Damaged && synced <= entry.offset,
@@ -564,7 +568,7 @@ fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option
 fn rewrite(file: &dyn DiskFile, entry: &FooterEntry) -> io::Result<()> {
     let bytes = match entry.kind {
         RecordKind::Block(_) | RecordKind::Tombstone(_) => entry.kind.record_bytes(entry.length),
-        // The bytes behind the header of a void may be unreadable.
+        // The body of a void record may be unreadable.
         RecordKind::Void => entry.kind.header_bytes(),
     };
     let mut record = vec![0; bytes as usize];
@@ -573,7 +577,7 @@ fn rewrite(file: &dyn DiskFile, entry: &FooterEntry) -> io::Result<()> {
     file.write_at(&record, entry.offset)
 }
 
-/// Turns a torn stretch into a void record, so that later scans skip it.
+/// Turns a torn range into a void record, so that later scans skip it.
 fn void(file: &dyn DiskFile, mark: RecordMagic, range: &std::ops::Range<u64>, synced: u64) -> io::Result<()> {
     let bytes = range.end - range.start;
     if bytes < FIXED_BYTES as u64 {
@@ -594,5 +598,5 @@ impl From<StoreFailure> for OpenError {
     }
 }
 
-/// How many records go to the index in one batch.
+/// How many records are added to the index in one batch.
 const REPLAY_RECORDS: usize = 4_096;

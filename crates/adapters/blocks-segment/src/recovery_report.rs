@@ -1,21 +1,22 @@
-//! The report of opening a store.
+//! The report of what recovery found when the store was opened.
 
 use blockraft_blocks::Multihash;
 
-/// What opening a store found.
+/// What recovery found when the store was opened.
 ///
-/// Replayed records and torn bytes are normal; the rest is damage.
+/// Replayed records and torn bytes are normal; everything else is damage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecoveryReport {
     /// Blocks with damaged records, among the records that had to be read. Fetch the blocks elsewhere and put them
     /// again.
     pub damaged: Vec<DamagedBlock>,
-    /// Stretches without readable headers, and synced data beyond the end of a file, where acknowledged records may be lost.
+    /// Ranges without readable headers, and synced data beyond the end of a file, where acknowledged records may be
+    /// lost.
     pub gaps: Vec<DamagedRange>,
     /// Segments without a readable header, and missing segments that the index points into.
     pub lost_segments: Vec<u64>,
-    /// How many records the index had still to learn.
+    /// How many records were missing from the index, and were added to it.
     pub replayed_records: u64,
     /// How many unacknowledged bytes were cut off or voided.
     pub torn_bytes: u64,
@@ -30,13 +31,13 @@ pub struct DamagedBlock {
     pub segment: u64,
 }
 
-/// A damaged stretch of a segment.
+/// A damaged byte range of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DamagedRange {
     /// The number of the segment.
     pub segment: u64,
-    /// Where the stretch begins.
+    /// The offset at which the range starts.
     pub offset: u64,
-    /// The length of the stretch.
+    /// The length of the range.
     pub bytes: u64,
 }

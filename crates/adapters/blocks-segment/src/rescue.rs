@@ -1,6 +1,7 @@
-//! The rescue of a segment whose file was removed under the running store.
+//! Rescues a segment whose file was deleted while the store was running.
 //!
-//! An open file outlasts its name, so compaction can still copy the records. They may be the only copies.
+//! A deleted file stays readable while it is open, so compaction can still copy the records. They may be the only
+//! copies.
 
 use blockraft_blocks::WriteError;
 use tracing::warn;
@@ -11,8 +12,8 @@ use crate::failure::StoreFailure;
 use crate::segments::{MoreFiles, Segments};
 
 impl Segments {
-    /// Copies the readable records of a missing segment, and gives up the rest. Without room or files for the copies,
-    /// the segment stays missing.
+    /// Copies the readable records of a missing segment, and gives up the rest. Without free space or file descriptors
+    /// for the copies, the segment stays missing.
     pub(crate) fn rescue(&mut self, segment: u64) -> Result<(), WriteError> {
         self.guarded(|segments| segments.try_rescue(segment))
     }
@@ -27,7 +28,7 @@ impl Segments {
         self.space_to_compact = SpaceCheck::Expected;
         let is_active = segment == self.active.number();
         let file = if is_active { Some(self.active.file().clone()) } else { self.reader.files().open(segment).ok() };
-        // No copy may go into another removed file.
+        // Copies must not be written to a file that was deleted too.
         if self.reader.files().is_missing(self.active.number()) {
             self.roll()?;
             if self.more_files == MoreFiles::Refused {
@@ -35,7 +36,7 @@ impl Segments {
             }
         }
         if self.compaction.as_ref().is_none_or(|emptied| emptied.segment != segment) {
-            // A compaction that gives way is resumed as after a restart.
+            // This replaces any compaction of another segment, which is later resumed as after a restart.
             self.compaction = file.map(|file| self.enumerate(segment, file)).transpose()?.flatten();
         }
         while self.compaction.is_some() {

@@ -1,4 +1,4 @@
-//! A segment file during the opening, when a read error must not pass for damage.
+//! Reads a segment file during recovery, when a read error must not be mistaken for damage.
 
 use std::io;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::disk::DiskFile;
 
-/// A file that repeats failed reads, and remembers whether an error stayed.
+/// A file that retries failed reads, and remembers whether an error persisted.
 #[derive(Debug)]
 pub(crate) struct RetryingFile {
     file: Arc<dyn DiskFile>,

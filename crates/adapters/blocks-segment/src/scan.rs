@@ -16,7 +16,7 @@ pub(crate) struct SegmentScan {
     pub(crate) found: Vec<ScannedRegion>,
 }
 
-/// A stretch of a segment.
+/// A byte range of a segment, as the scan classified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ScannedRegion {
     /// A record with an intact header.
@@ -49,7 +49,7 @@ impl ScannedRegion {
 }
 
 impl SegmentScan {
-    /// The offset up to which the segment was synced once, according to intact records.
+    /// The highest offset up to which the segment is known to have been synced, according to its intact records.
     pub(crate) fn synced(&self) -> u64 {
         let claims = self.found.iter().filter_map(|found| match found {
             ScannedRegion::Record { synced, .. } => Some(*synced),
@@ -58,8 +58,8 @@ impl SegmentScan {
         claims.max().unwrap_or(RECORDS_FROM)
     }
 
-    /// The stretch that a file of `file_bytes` has lost at its end, if it was synced up to `synced`. A record whose
-    /// body wasn't read counts as synced. A torn write may leave the last record without its padding, which is no loss.
+    /// The range that a file of `file_bytes` has lost at its end, if it was synced up to `synced`. A record whose body
+    /// wasn't read counts as synced. A torn write may leave the last record without its padding, which is no loss.
     pub(crate) fn lost_end(&self, file_bytes: u64, mut synced: u64) -> Option<Range<u64>> {
         let mut end = file_bytes.max(RECORDS_FROM);
         if let Some(last @ ScannedRegion::Record { entry, body, .. }) = self.found.last() {

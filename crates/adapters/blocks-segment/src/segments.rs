@@ -30,7 +30,7 @@ use crate::status::Status;
 pub enum Write {
     /// Store a block.
     Put(Block),
-    /// Store a block, if need be in half of the reserve.
+    /// Store a block, using up to half of the reserve if necessary.
     PutReserved(Block),
     /// Delete a block.
     Delete(Multihash),
@@ -69,16 +69,16 @@ pub enum Written {
     Deleted,
     /// The block wasn't stored.
     Absent,
-    /// The disk has no room for the block.
+    /// The disk has no space for the block.
     Full {
         /// The free space in bytes.
         free_bytes: u64,
     },
-    /// The [bound](crate::SegmentStore::size_limit_bytes) on the segment files leaves no room for the block.
+    /// The block would exceed the [size limit](crate::SegmentStore::size_limit_bytes) of the segment files.
     BeyondSizeLimit {
-        /// The bytes between the files and the bound.
+        /// The size limit minus the size of the files.
         free_bytes: u64,
-        /// How many bytes below the bound the put may not use.
+        /// How many bytes below the size limit the put may not use.
         reserve_bytes: u64,
     },
     /// The block needs a new segment, but too many files are open.
@@ -104,19 +104,19 @@ pub struct Segments {
     pub(crate) recovered: RecoveryReport,
     pub(crate) status: Status,
     pub(crate) more_files: MoreFiles,
-    /// After a refusal, compaction is put off until the next write.
+    /// Whether the file system had space for compaction's copies. If not, compaction is postponed until the next write.
     pub(crate) space_to_compact: SpaceCheck,
     flush_due: bool,
     pub(crate) tight: bool,
     pub(crate) poisoned_by: Option<String>,
-    /// Whether the store is poisoned by a failure that no new index cures.
+    /// Whether the store is poisoned by a failure that an index rebuild can't fix.
     pub(crate) is_poisoned_for_good: bool,
 }
 
 /// Whether the process may open more files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MoreFiles {
-    /// As far as is known.
+    /// No attempt to open a file has failed lately.
     Allowed,
     /// Too many were open just now.
     Refused,
@@ -124,7 +124,7 @@ pub(crate) enum MoreFiles {
     Doubtful,
 }
 
-/// The parts from which opening a store makes [`Segments`].
+/// The parts from which recovery builds [`Segments`].
 pub(crate) struct SegmentsInit {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) index: BlockIndex,
@@ -166,7 +166,7 @@ impl Segments {
         self.reader.clone()
     }
 
-    /// The report of opening the store.
+    /// What recovery found when the store was opened.
     #[must_use]
     pub fn recovered(&self) -> &RecoveryReport {
         &self.recovered
@@ -183,7 +183,7 @@ impl Segments {
         self.guarded(Self::flush_index).map(drop)
     }
 
-    /// Whether a put was refused for lack of room, and none was admitted since.
+    /// Whether a put was refused for lack of space, and none was admitted since.
     #[must_use]
     pub fn is_tight(&self) -> bool {
         self.tight
@@ -237,8 +237,8 @@ impl Segments {
     }
 
     /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
-    /// open for a new segment, tombstones and the copies of compaction may outgrow the active one: the number of stored
-    /// blocks bounds their size.
+    /// open for a new segment, tombstones and compaction's copies may make the active segment exceed its size limit.
+    /// The number of stored blocks limits the excess.
     pub(crate) fn append(
         &mut self,
         kind: RecordKind,
@@ -276,7 +276,8 @@ impl Segments {
         self.options.segment_bytes_max.min(self.size_limit.map_or(u64::MAX, SizeLimit::segment_bytes))
     }
 
-    /// Sets the bound on the segment files. An extent from before may be too large for it, and is released.
+    /// Sets the size limit of the segment files. An extent that was reserved earlier may be too large for the limit,
+    /// and is released.
     pub(crate) fn set_size_limit(&mut self, size_limit: Option<SizeLimit>) -> Result<(), WriteError> {
         self.size_limit = size_limit;
         if size_limit.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
@@ -287,15 +288,15 @@ impl Segments {
         self.space.sealed_file_bytes() + self.active.file_bytes() + self.active.reserved_bytes()
     }
 
-    /// Whether the active segment, not being empty, has no room for a record of `bytes`.
+    /// Whether the active segment is not empty, and too full for a record of `bytes`.
     pub(crate) fn is_outgrown(&self, bytes: u64) -> bool {
         let is_too_long = self.active.record_bytes() + RECORDS_FROM + bytes > self.segment_bytes_max();
         self.active.records() > 0 && (is_too_long || self.active.records() >= self.options.segment_records_max)
     }
 
-    /// Begins a new segment if the active one has no room for `bytes`, unless too many files are open.
+    /// Starts a new segment if the active one is too full for `bytes`, unless too many files are open.
     pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), StoreFailure> {
-        // After a refusal, the rest of the group commit doesn't ask again.
+        // Once opening a file has failed, the rest of the group commit doesn't try again.
         if self.more_files != MoreFiles::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 
@@ -362,10 +363,10 @@ impl Segments {
     }
 }
 
-/// When the index is durable.
+/// Whether the index was flushed, or the flush was postponed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IndexFlush {
     Now,
-    /// Once fewer files are open.
+    /// The flush is postponed until fewer files are open.
     Later,
 }

@@ -1,4 +1,4 @@
-//! A bound on the disk space of the segment files, and the sizes that follow from it.
+//! A limit on the disk space of the segment files, and the sizes that follow from it.
 
 use crate::options::InvalidOption;
 
@@ -24,16 +24,16 @@ impl SizeLimit {
         self.0 / 32
     }
 
-    /// The largest extent on top of `file_bytes`. It doesn't reach into the reserve.
+    /// The largest extent that may be allocated when the files take `file_bytes`. It never uses the reserve.
     pub(crate) fn extent_bytes(self, file_bytes: u64) -> u64 {
         (self.0 - self.reserve_bytes()).saturating_sub(file_bytes).min(self.segment_bytes())
     }
 
-    /// Whether the files are close to the reserve, and the live records aren't.
+    /// Whether the files are close to the limit, but the live records alone wouldn't be, so that compaction would help.
     pub(crate) fn is_pressing(self, live_bytes: u64, file_bytes: u64) -> bool {
         (live_bytes..file_bytes).contains(&(self.0 - 2 * self.reserve_bytes()))
     }
 }
 
-/// Gives segments of 64 KiB, the smallest that the options allow.
+/// The smallest size limit. It results in segments of 64 KiB, the smallest that the options allow.
 const BYTES_MIN: u64 = 2 << 20;

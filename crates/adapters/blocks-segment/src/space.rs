@@ -1,6 +1,6 @@
 //! The live and dead space of all segments, and the choice of the next segment to compact.
 //!
-//! Sums and ranking follow each change. Only damage, or its repair, has all segments ranked anew.
+//! The totals and the ranking are updated incrementally. All segments are ranked again only after damage or its repair.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,7 @@ use blockraft_blocks::Multihash;
 
 use crate::index::{DeadRecordTracking, SegmentUsage};
 
-/// The accounts of all segments.
+/// The live and dead bytes of all segments.
 #[derive(Debug, Default)]
 pub(crate) struct SpaceAccounting {
     /// The number of record bytes in each sealed segment with a readable header.
@@ -17,11 +17,12 @@ pub(crate) struct SpaceAccounting {
     /// The length of the file of each segment in `sealed`.
     lengths: BTreeMap<u64, u64>,
     usages: BTreeMap<u64, SegmentUsage>,
-    /// Segments that compaction keeps since a part can't be read: the given block, or an unknown part.
+    /// Segments excluded from compaction because a part can't be read: the given block, or an unknown part if `None`.
     held: BTreeMap<u64, Option<Multihash>>,
-    /// Segments with a file whose tracking is not complete.
+    /// Existing segments whose dead records are not completely tracked.
     untracked: BTreeSet<u64>,
-    /// The [lastingly untracked](Self::lastingly_untracked) segment that the ranking assumes.
+    /// The [lastingly untracked](Self::lastingly_untracked) segment on which the current ranking is based. Tombstones
+    /// in later segments are kept.
     tombstones_kept_behind: Option<u64>,
     /// The rank of each sealed segment that is not held.
     ranking: BTreeSet<CompactionPriority>,
@@ -74,7 +75,7 @@ impl SpaceAccounting {
         self.sealed_file_bytes
     }
 
-    /// Whether an older segment may have dead records that no grave lists.
+    /// Whether an older segment may have dead records that no `DeadRecords` row lists.
     pub(crate) fn follows_untracked(&self, segment: u64) -> bool {
         self.untracked.first().is_some_and(|untracked| *untracked < segment)
     }
@@ -113,20 +114,21 @@ impl SpaceAccounting {
         self.change(segment, |space| (space.sealed.remove(&segment), space.held.remove(&segment)));
     }
 
-    /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
+    /// Excludes a segment from compaction because the block `damaged` is corrupt, or with `None`, because unknown
+    /// blocks are.
     pub(crate) fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         self.change(segment, |space| space.held.insert(segment, damaged));
     }
 
-    /// Ends the hold for a block that was put again or deleted.
+    /// Allows a segment to be compacted again once its damaged block was put again or deleted.
     pub(crate) fn release(&mut self, multihash: &Multihash) {
         while let Some((&segment, _)) = self.held.iter().find(|(_, damaged)| damaged.as_ref() == Some(multihash)) {
             self.change(segment, |space| space.held.remove(&segment));
         }
     }
 
-    /// The segment with the largest share of dead bytes, if at least `least_percent`. The `active` one competes with
-    /// its number and record bytes.
+    /// The segment with the largest share of dead bytes, if at least `least_percent`. `active` gives the number and
+    /// record bytes of the active segment, if that is a candidate too.
     pub(crate) fn worth_emptying(&self, least_percent: u64, active: Option<(u64, u64)>) -> Option<u64> {
         let active = active.and_then(|(segment, bytes)| self.rank(segment, bytes));
         let (percent, Reverse(segment)) = self.ranking.last().copied().max(active)?;
@@ -166,7 +168,8 @@ impl SpaceAccounting {
         let tombstone_bytes = if keeps_all { usage.tombstone_bytes } else { usage.needed_tombstone_bytes };
         let dead_bytes = bytes.saturating_sub(usage.live_bytes + tombstone_bytes);
         let percent = match usage.tracking {
-            // An interrupted compaction goes first, since it keeps all later tombstones.
+            // An interrupted compaction has the highest priority, since no later tombstone can be dropped until it
+            // finishes.
             DeadRecordTracking::Emptying => u64::MAX,
             DeadRecordTracking::Complete
             | DeadRecordTracking::Gaps

@@ -46,7 +46,7 @@ pub struct SegmentStore {
     readers: Mutex<Vec<JoinHandle<()>>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so the store may be used after a panic.
 impl UnwindSafe for SegmentStore {}
 impl RefUnwindSafe for SegmentStore {}
 
@@ -67,9 +67,9 @@ enum ReadJob {
 impl SegmentStore {
     /// Opens the store in a directory, or creates one.
     ///
-    /// Segments and a lock are in the directory, the index in its folder `index`. Records that the index lacks are read
-    /// first: few after a clean close, at most a segment after a crash, and the footers of all segments if the index is
-    /// gone.
+    /// The directory holds the segments and a lock file, and its subdirectory `index` holds the index. Records that the
+    /// index lacks are read first: few after a clean close, at most a segment after a crash, and the footers of all
+    /// segments if the index is gone.
     ///
     /// # Errors
     ///
@@ -79,7 +79,7 @@ impl SegmentStore {
         Self::open_bounded(path, options, OpenFiles::default())
     }
 
-    /// As [`open`](Self::open), with the given bound on the files that stay open.
+    /// As [`open`](Self::open), with the given limit on open files.
     ///
     /// # Errors
     ///
@@ -110,7 +110,7 @@ impl SegmentStore {
         Self::open_existing_bounded(path, options, OpenFiles::default())
     }
 
-    /// As [`open_existing`](Self::open_existing), with the given bound on the files that stay open.
+    /// As [`open_existing`](Self::open_existing), with the given limit on open files.
     ///
     /// # Errors
     ///
@@ -174,7 +174,7 @@ impl SegmentStore {
         })
     }
 
-    /// The report of opening the store, with any damage.
+    /// What recovery found when the store was opened, including any damage.
     #[must_use]
     pub fn recovered(&self) -> &RecoveryReport {
         &self.recovered
@@ -186,32 +186,32 @@ impl SegmentStore {
         self.status.lock().clone()
     }
 
-    /// Bounds the disk space of the segment files, or lifts the bound. The index doesn't count.
+    /// Limits the disk space of the segment files, or removes the limit. The index doesn't count.
     ///
-    /// The bound holds for all later writes, until the store is closed. It suits a cache whose oldest blocks are deleted
-    /// first.
+    /// The limit applies to all later writes, until the store is closed. It suits a cache whose oldest blocks are
+    /// deleted first.
     ///
-    /// - A put of a new block fails with [`WriteError::Full`] if the files would exceed 15/16 of the bound. A reserved
-    ///   put may use the whole bound. Deletes and compaction are limited by the disk only.
-    /// - Before a put is refused for dead records, it waits for a thorough compaction.
-    /// - New segments and extents take at most 1/32 of the bound.
-    /// - Compaction waits for a segment to die wholly, unless half of all record bytes are dead, or the files exceed 7/8
-    ///   of the bound.
+    /// - A put of a new block fails with [`WriteError::Full`] if the files would exceed 15/16 of the limit. A reserved
+    ///   put may use the whole limit. Deletes and compaction are limited by the disk only.
+    /// - If a put doesn't fit only because of dead records, it waits for a thorough compaction before it is refused.
+    /// - New segments and extents take at most 1/32 of the limit.
+    /// - Compaction waits until a segment has no live blocks, unless half of all record bytes are dead, or the files
+    ///   exceed 7/8 of the limit.
     ///
     /// A block takes about 120 bytes more than its length, and so does its deletion for a while.
     ///
     /// # Errors
     ///
-    /// [`InvalidOption`] if the bound is below 2 MiB.
+    /// [`InvalidOption`] if the limit is below 2 MiB.
     pub fn size_limit_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
-        // A closed store has no writes to bound.
+        // A closed store has no writes to limit.
         let _ = self.send(WriterRequest::SizeLimit(bytes.map(SizeLimit::new).transpose()?));
         Ok(())
     }
 
     /// Compacts each segment with at least a tenth of dead space, the active segment included.
     ///
-    /// Puts go on meanwhile.
+    /// Puts continue meanwhile.
     ///
     /// # Errors
     ///
@@ -222,7 +222,7 @@ impl SegmentStore {
 
     /// The segments whose files were removed since the store was opened, newest first.
     ///
-    /// Reads and writes go on in a removed file while it is open, and so notice nothing.
+    /// A removed file can be read and written while it is open, so reads and writes don't notice the removal.
     ///
     /// # Errors
     ///
@@ -233,7 +233,8 @@ impl SegmentStore {
 
     /// Copies the blocks of a [missing](Self::missing_segments) segment, if its file is still open. Writes wait meanwhile.
     ///
-    /// Blocks that can't be read count as damaged from then on. Without room for the copies, the segment stays missing.
+    /// Blocks that can't be read count as damaged from then on. Without free space for the copies, the segment stays
+    /// missing.
     ///
     /// # Errors
     ///
@@ -253,7 +254,7 @@ impl SegmentStore {
         requests.send(request).map_err(|_| WriteError::Closed)
     }
 
-    /// Hands writes to the writer thread, as much at a time as the queue has room for, and waits for all of them.
+    /// Sends writes to the writer thread, as many at a time as fit in the queue, and waits for all of them.
     async fn write(&self, writes: impl ExactSizeIterator<Item = VouchedWrite>) -> Result<Vec<Written>, WriteError> {
         let mut responses = Vec::new();
         let mut writes = writes.peekable();
@@ -277,7 +278,7 @@ impl SegmentStore {
         for response in responses {
             match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
-                // The loop waits for all answers, so that no write of the call happens after its return.
+                // The loop waits for all results, so that none of the call's writes happens after the call returns.
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -355,7 +356,7 @@ impl SegmentStore {
         Ok(reads.as_ref().ok_or(ReadError::Closed)?.jobs.clone())
     }
 
-    /// Ends all threads, and so closes all files.
+    /// Stops all threads, which closes all files.
     fn stop(&self) {
         let reads = self.reads.write().take();
         drop(reads);
@@ -517,9 +518,9 @@ fn queue_bytes(write: &VouchedWrite) -> u32 {
 const INDEX: &str = "index";
 /// With more bytes than this in the queue, callers wait.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
-/// The writes of a call enter the queue in pieces of about this size.
+/// The writes of a call enter the queue in chunks of about this size.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
-/// A piece has room for so many writes from the start.
+/// The initial capacity of a chunk, in writes.
 const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
 /// There is one reader thread per core, within these limits. Readers also wait for the disk.
@@ -528,5 +529,5 @@ const READ_THREADS_MAX: usize = 16;
 const READ_JOBS_MAX: usize = 64;
 /// How many blocks a thread reads before another may help: one for each lane of AVX2.
 const READ_BATCH: usize = 8;
-/// Long calls have larger jobs, in which adjacent small blocks share a read.
+/// The most blocks in one job. Calls for many blocks use larger jobs, in which adjacent small blocks share a read.
 const READ_BATCH_MAX: usize = 64;

@@ -56,7 +56,7 @@ pub(crate) struct WriterThread {
     status: Arc<Mutex<Status>>,
     reclaiming: Vec<ReplySender>,
     delay: CompactionDelay,
-    /// How many further batches begin with a yield.
+    /// For how many more batches the thread first yields the processor, so that concurrent callers can add requests.
     yields_left: u8,
 }
 
@@ -99,7 +99,7 @@ impl WriterThread {
             let requests = self.gather(first);
             if let Some(closing) = self.serve(requests) {
                 let flushed = self.segments.flush();
-                // The readers have the directory open too. They end later, and the closing call waits for them.
+                // The readers have the directory open too. They exit later, and the call to `close` waits for them.
                 drop(self);
                 let _ = closing.send(flushed);
                 return;
@@ -127,7 +127,7 @@ impl WriterThread {
         requests
     }
 
-    /// Answers requests in order. At a close, returns early with the channel for the close's answer.
+    /// Serves requests in order. At a close request, returns early with that request's reply channel.
     fn serve(&mut self, requests: Vec<WriterRequest>) -> Option<ReplySender> {
         let mut writes = Vec::new();
         let mut waiting = Vec::new();
@@ -240,5 +240,5 @@ impl WriterThread {
 
 type WaitingWrite = (usize, OwnedSemaphorePermit, oneshot::Sender<Result<Vec<Written>, WriteError>>);
 
-/// After so many batches of one request, the callers no longer count as concurrent.
+/// After this many batches with a single request, the callers no longer count as concurrent.
 const YIELDS_MAX: u8 = 8;

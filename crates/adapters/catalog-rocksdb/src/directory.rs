@@ -9,34 +9,34 @@ use thiserror::Error;
 
 use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 
-/// Why a place could not be formatted.
+/// Why a directory could not be formatted.
 ///
 /// Existing key-value pairs are unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CreateError {
-    /// The place already holds a table.
+    /// The directory already holds a table.
     #[error("{path} already holds a catalog table")]
     Exists {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
-    /// The place holds a database that is not a catalog's.
+    /// The directory holds a database that is not a catalog's.
     #[error("{path} holds a database that is not a catalog table")]
     Foreign {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
-    /// The place is open in another process, or in this process.
+    /// The directory is open in another process, or in this process.
     #[error("{path} is in use")]
     Locked {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
     /// RocksDB failed.
     #[error("creating a catalog table at {path}")]
     Failed {
-        /// The place.
+        /// The directory.
         path: PathBuf,
         /// The error of RocksDB.
         #[source]
@@ -48,53 +48,53 @@ pub enum CreateError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// The place holds no database.
+    /// The directory holds no database.
     #[error("{path} holds no catalog table")]
     Missing {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
-    /// The place could not be examined.
+    /// The directory could not be examined.
     #[error("looking for a catalog table at {path}")]
     Unreachable {
-        /// The place.
+        /// The directory.
         path: PathBuf,
         /// The error of the operating system.
         #[source]
         source: io::Error,
     },
-    /// The place holds a database that is not a catalog's, or whose formatting was interrupted.
+    /// The directory holds a database that is not a catalog's, or whose formatting was interrupted.
     #[error("{path} holds a database that is not a catalog table")]
     Foreign {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
     /// The table has a version record, but that record is garbled.
     #[error("the version record of the catalog table at {path} is damaged")]
     VersionRecordDamaged {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
     /// Another release wrote the table, in a version that this release can't read.
     #[error("{path} holds a catalog table of version {found}, only version {supported} is supported")]
     Version {
-        /// The place.
+        /// The directory.
         path: PathBuf,
         /// The version found.
         found: u32,
         /// The version that this release reads.
         supported: u32,
     },
-    /// The place is open in another process, or in this process.
+    /// The directory is open in another process, or in this process.
     #[error("{path} is in use")]
     Locked {
-        /// The place.
+        /// The directory.
         path: PathBuf,
     },
     /// RocksDB found damage.
     #[error("the catalog table at {path} is damaged")]
     Damaged {
-        /// The place.
+        /// The directory.
         path: PathBuf,
         /// The error of RocksDB.
         #[source]
@@ -103,7 +103,7 @@ pub enum OpenError {
     /// RocksDB failed in another way.
     #[error("opening the catalog table at {path}")]
     Failed {
-        /// The place.
+        /// The directory.
         path: PathBuf,
         /// The error of RocksDB.
         #[source]
@@ -169,11 +169,11 @@ fn failure_kind(error: &rocksdb::Error) -> OpenFailureKind {
     }
 }
 
-/// Whether this message of RocksDB, which has no error kind for a held lock, tells of a lock held by this process or by
-/// another.
+/// Whether a RocksDB error message says that this process or another one holds the lock. RocksDB has no error kind for
+/// that.
 ///
-/// The middle of the message is a file name, which may look like anything. Other errors of a lock, such as those of
-/// network file systems without locks, have the same beginning.
+/// The middle of the message is an arbitrary file name. Other locking errors, such as those of network file systems
+/// without locks, start with the same text.
 fn is_held_by_somebody(message: &str) -> bool {
     message.starts_with("IO error: lock hold by current process")
         || message.starts_with("IO error: While lock file") && message.ends_with("Resource temporarily unavailable")

@@ -7,8 +7,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the [`Table`](blockraft_table::Table) trait used by `blockraft-catalog`, and doesn't
-//! interpret rows or commands.
+//! The crate implements the [`Table`](blockraft_table::Table) trait used by `blockraft-catalog`, and doesn't interpret
+//! rows or commands.
 //!
 //! # Example
 //!

@@ -1,15 +1,15 @@
-//! The limits for the memory of a table.
+//! The memory limits of a table.
 
 use blockraft_table_rocksdb::{BackgroundErrors, Options};
 
-/// The limits for the memory of a table.
+/// The memory limits of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RocksTableOptions {
     /// The size of a memtable in bytes. Two memtables exist: the first is filled while the second is written out.
     /// The write-behind buffers take up to about as much as one more memtable.
     pub memtable_bytes: usize,
     /// The size of the read cache in bytes. The cache also holds the filters that identify absent blocks, at 1.25 bytes
-    /// per block. Filters without room in the cache are read on demand, in pieces of 4 KiB.
+    /// per block. Filters that don't fit in the cache are read on demand, in pieces of 4 KiB.
     pub cache_bytes: usize,
 }
 

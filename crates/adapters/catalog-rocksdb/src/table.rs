@@ -25,7 +25,7 @@ impl RocksTable {
     /// The format is durable when the call returns.
     ///
     /// # Errors
-    /// The place is not empty, or could not be written.
+    /// The directory is not empty, or could not be written.
     pub fn create(path: &Path, options: &RocksTableOptions) -> Result<Self, CreateError> {
         directory::create(path, options).map(|table| Self::buffered(table, options))
     }
@@ -33,7 +33,7 @@ impl RocksTable {
     /// Opens the table at `path`, formatted by [`create`](Self::create).
     ///
     /// # Errors
-    /// The place holds no table, or the table is of another release, damaged, or in use.
+    /// The directory holds no table, or the table is of another release, damaged, or in use.
     pub fn open(path: &Path, options: &RocksTableOptions) -> Result<Self, OpenError> {
         Self::open_bounded(path, options, OPEN_FILES_MAX)
     }

@@ -65,7 +65,7 @@ fn sync_one(path: &Path, access: Access) -> io::Result<()> {
     }
 }
 
-/// What this process can't open, it has neither written nor verified.
+/// Ignores a permission error: a file that this process can't open was neither written nor verified by it.
 fn unless_unreadable(result: io::Result<()>) -> io::Result<()> {
     match result.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::PermissionDenied | ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(()),

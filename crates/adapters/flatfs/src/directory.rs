@@ -19,7 +19,7 @@ use crate::root::RootDirectory;
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(crate) path: PathBuf,
-    /// Dropped before `root`, so that the next holder of that lock finds this one free.
+    /// Dropped before `root`, so that the next process to lock `root` finds this lock free too.
     _lock_file: Option<LockFile>,
     _data: DataPath,
     pub(crate) root: RootDirectory,
@@ -57,7 +57,7 @@ impl Directory {
         let root = RootDirectory::lock(&path, access).map_err(not_locked)?;
         let repo_locks = lock_repositories(&path, access)?;
         let sharding = read_sharding(&path, access)?;
-        // Only now, since a foreign directory must stay unchanged.
+        // The lock file is created only now, because a directory that isn't a store must stay unchanged.
         let lock_file = lock_other_machines_out(&path, access).map_err(not_locked)?;
         if access == Access::ReadWrite {
             found(fs::remove_dir_all(path.join(TEMPORARY)))?;
@@ -147,7 +147,7 @@ impl Directory {
         found(self.root.remove(file)).map(drop)
     }
 
-    /// Makes a call that needs `subdirectory`, and creates that only if the call doesn't find it.
+    /// Runs `call`, which needs `subdirectory`. If the subdirectory is missing, creates it and retries.
     fn within<T>(&self, subdirectory: &str, call: impl Fn() -> io::Result<T>) -> io::Result<T> {
         if let Some(value) = found(call())? {
             return Ok(value);
@@ -208,7 +208,7 @@ fn read_sharding(path: &Path, access: Access) -> io::Result<Sharding> {
     })
 }
 
-/// Refuses a store in which a write or a flush would fail, and finds out how to flush it.
+/// Refuses a store in which a write or a flush would fail, and determines how to flush it.
 fn examine(path: &Path, root: &RootDirectory, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
     let file_system = FileSystem::of(root)?;
     if access == Access::ReadOnly {
@@ -236,7 +236,7 @@ fn create(path: &Path) -> io::Result<()> {
     durable_file::replace_with(&path.join(SHARDING), DEFAULT_SHARDING.as_bytes(), &path.join(UNFINISHED), File::create)
 }
 
-/// Only `NotFound` means that a file is absent.
+/// Converts `NotFound` to `None`. No other error means that a file is absent.
 pub(crate) fn found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -12,7 +12,7 @@ use crate::file_system::FileSystem;
 
 #[derive(Debug)]
 pub(crate) struct Flusher {
-    /// The system reports a failed write only once, so flushes take turns, and a failure is final.
+    /// The kernel reports a failed write only once, so flushes run one at a time, and a failure is final.
     has_failed: Mutex<bool>,
     /// `None` where `syncfs` is used, which needs no record of the changed files.
     changes: Option<UnflushedChanges>,

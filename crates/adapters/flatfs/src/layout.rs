@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::kubo_layout::entries::Entries;
 use blockraft_blocks::kubo_layout::sharding::Sharding;
 
-/// Fails if a put or a delete would, because that stops a member. `TEMPORARY` must not exist.
+/// Fails if a put or a delete would fail, because such a failure stops a member. `TEMPORARY` must not exist.
 pub(crate) fn check_writable(root: &Path, sharding: Sharding) -> io::Result<()> {
     check_changeable(root).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the directory writable, or open it read-only"))
@@ -93,7 +93,7 @@ fn device_of(file: &Metadata) -> u64 {
     std::os::unix::fs::MetadataExt::dev(file)
 }
 
-/// The standard library doesn't tell the volume, so all files count as being on the same one.
+/// The standard library doesn't report a file's volume, so all files count as being on the same one.
 #[cfg(windows)]
 const fn device_of(_: &Metadata) -> u64 {
     0

@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 6. [`Flatfs`] implements the `CidStore` trait of `blockraft-raft-blocks`.
+//! [`Flatfs`] implements the `CidStore` trait of `blockraft-blocks`.
 //!
 //! # Example
 //!

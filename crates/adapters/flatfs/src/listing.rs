@@ -87,7 +87,8 @@ pub(crate) fn decode(key: &str) -> Option<Cid> {
     (encode_key(&cid) == key).then_some(cid)
 }
 
-/// Fails if `get` would be refused. A truncated file is listed, so that its loss is noticed.
+/// Whether a block's file should be listed. Fails if `get` would be denied access. A truncated file is listed, so that
+/// its loss is noticed.
 fn is_present(path: &Path) -> io::Result<bool> {
     match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -1,4 +1,4 @@
-//! Keeps Kubo out of the repository that contains the store.
+//! Prevents Kubo from opening the repository that contains the store.
 
 #[cfg(unix)]
 mod unix;

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 
 use blockraft_platform::VolumeSpace;
 
-/// What a batch of puts may still use, from one measurement of the volume.
+/// The space that a batch of puts may still use, based on one measurement of the volume.
 #[derive(Debug)]
 pub(crate) struct SpaceBudget {
     reserve: u64,

@@ -19,7 +19,8 @@ pub(crate) struct Appender {
     frames: u64,
     /// The first frame of the oldest segment that the log needs. Each frame records it.
     pub(crate) oldest: u64,
-    /// The length of the frames since the last large one. It limits the zeros, which a large frame would waste.
+    /// The total length of the frames since the last large one. At most this many zeros are written ahead, because a
+    /// large frame would waste them.
     small_bytes: u64,
     watermark: Watermark,
     tuning: AppenderOptions,
@@ -93,7 +94,7 @@ impl Appender {
     }
 }
 
-/// What tests change.
+/// The parameters that tests can override.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppenderOptions {
     /// A segment that holds this many bytes takes no more frames.
@@ -133,7 +134,8 @@ struct TailSegment {
 
 const SEGMENT_BYTES_MIN: u64 = 4 << 20;
 
-/// For a larger frame, writing its space twice costs as much as the metadata update.
+/// The largest frame after which zeros are written ahead. For a larger frame, writing its space twice costs as much as
+/// the metadata update.
 const SMALL_FRAME_BYTES: u64 = 128 << 10;
 const ZERO_BYTES_MAX: u64 = 1 << 20;
 static ZEROS: [u8; 64 << 10] = [0; _];

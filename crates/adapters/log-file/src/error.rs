@@ -1,4 +1,4 @@
-//! Why a log wasn't opened.
+//! Why a log couldn't be opened.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use blockraft_log::Damage;
 use blockraft_log::directory::OpenRefusal;
 use thiserror::Error;
 
-/// Why a log wasn't opened.
+/// Why a log couldn't be opened.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -31,7 +31,7 @@ pub enum OpenError {
          empty directory"
     )]
     Damaged(#[source] Damage),
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("can't read or write the log")]
     Io(#[from] io::Error),
 }

@@ -13,7 +13,7 @@ pub(crate) struct Frame<'a> {
     pub(crate) table: Vec<GroupRow>,
     /// The header and the table.
     front: Vec<u8>,
-    /// The sealed heads, one after the other.
+    /// The entry heads, each followed by its checksum (seal).
     heads: Vec<u8>,
     bodies: Vec<&'a [u8]>,
 }
@@ -87,7 +87,7 @@ impl FrameHeader {
     }
 }
 
-/// What a frame's table says about one group.
+/// One group's row in a frame's table.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct GroupRow {
     pub(crate) group: GroupId,
@@ -117,7 +117,7 @@ impl GroupRecord {
 /// The lengths of a stored entry's parts.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct EntrySize {
-    /// Includes the seal.
+    /// The length of the head, including its checksum (seal).
     pub(crate) head_bytes: u32,
     pub(crate) body_bytes: u32,
 }
@@ -139,7 +139,7 @@ pub(crate) fn decode_entry(salt: ChecksumSalt, index: LogIndex, size: EntrySize,
 pub(crate) struct ChecksumSalt(pub(crate) u64);
 
 impl ChecksumSalt {
-    /// Appends `value` and its seal to `out`, and returns their length.
+    /// Appends `value` and its checksum (seal) to `out`, and returns their length.
     pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
         let start = out.len();
         postcard::to_extend(value, out).expect("writing to a Vec can't fail");

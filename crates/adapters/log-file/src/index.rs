@@ -12,7 +12,7 @@ use crate::segment::Segment;
 #[derive(Debug, Default)]
 pub(crate) struct LogFileIndex {
     pub(crate) groups: BTreeMap<GroupId, GroupIndex>,
-    /// By first frame. Includes the segment of every slot.
+    /// Keyed by the number of the segment's first frame. Includes the segment of every indexed entry.
     pub(crate) segments: BTreeMap<u64, SegmentUsage>,
 }
 
@@ -49,7 +49,7 @@ impl LogFileIndex {
         }
     }
 
-    /// The length of all entries that have a slot.
+    /// The total length of all indexed entries.
     pub(crate) fn live_bytes(&self) -> u64 {
         self.segments.values().map(|usage| usage.live_bytes).sum()
     }
@@ -87,6 +87,6 @@ pub(crate) struct SegmentUsage {
     pub(crate) segment: Arc<Segment>,
     /// The length of all frames.
     pub(crate) bytes: u64,
-    /// The length of the entries that have a slot.
+    /// The total length of the segment's entries that are still in the index.
     pub(crate) live_bytes: u64,
 }

@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the traits of `blockraft-log`. Pass [`FileLog::opener`] to a `RaftNode`, or
+//! The crate implements the traits of `blockraft-log`. Pass [`FileLog::opener`] to a `RaftNode`, or
 //! [`FileLog::migrating_from`] if the member has used another engine so far.
 //!
 //! # Example

@@ -111,7 +111,8 @@ impl LogReader for EntryReader {
             return Err(ReadError::Poisoned);
         }
         let entries = self.entries_with_verified_heads(group, first, last, bytes_max)?;
-        // Opening or writing has linked the first head to the chain, and its seal shows that it is unchanged.
+        // The first head was checked against the digest chain when it was loaded or written, and its checksum shows
+        // that it is unchanged.
         let mut chain = None;
         for entry in &entries {
             if !entry.body_matches_head() || chain.is_some_and(|chain| !entry.head.follows(chain)) {

@@ -1,4 +1,4 @@
-//! Reads the segments at a start, and tells a torn last frame from damage. Changes no content.
+//! Reads the segments at startup, and distinguishes a torn last frame from damage. It changes no content.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +14,7 @@ use crate::index::LogFileIndex;
 use crate::reader::{EntryReader, damaged};
 use crate::segment::{Segment, SegmentName};
 
-/// What the segments hold.
+/// The state recovered from the segments.
 pub(crate) struct ReplayedLog {
     pub(crate) index: LogFileIndex,
     /// The number of the last intact frame.

@@ -32,7 +32,7 @@ impl Segment {
     }
 }
 
-/// What a segment's file name says. The file itself has no header that could be torn.
+/// The fields of a segment's file name. The file itself has no header that could be torn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SegmentName {
     /// The number of the first frame, which also identifies the segment.

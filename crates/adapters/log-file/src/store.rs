@@ -29,7 +29,7 @@ pub struct FileLog {
     /// Segments to delete when no read uses them, oldest first.
     obsolete: Vec<Arc<Segment>>,
     copy_bytes: u64,
-    /// Last, so that the other files are closed before the lock is released.
+    /// Declared last, so that the other files are closed before the lock is released.
     pub(crate) reader: Arc<EntryReader>,
 }
 
@@ -91,7 +91,7 @@ impl FileLog {
         self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
         self.obsolete.extend(self.reader.index.write().take_segments_before(self.appender.oldest));
-        // A deletion delays the next frame. One keeps up, since a frame starts at most one segment.
+        // A deletion delays the next frame. One deletion per frame is enough, since a frame starts at most one segment.
         self.delete_a_segment().map(drop).map_err(|error| self.fail(error))
     }
 
@@ -101,7 +101,7 @@ impl FileLog {
         self.write(vec![GroupChange { group, state, entries: Vec::new() }])?;
         let dropped_bytes = live_bytes - self.reader.index.read().live_bytes();
         let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
-        // In proportion to the new garbage, so that large compactions don't outrun the copying.
+        // The amount to copy is proportional to the new garbage, so that copying keeps up with large compactions.
         let ranges = entries_before(&self.reader.index.read(), wanted, self.copy_bytes.max(dropped_bytes / 4));
         'ranges: for (group, mut first, last) in ranges {
             while first <= last {
@@ -129,7 +129,8 @@ impl FileLog {
         self.write(self.groups.iter().map(restate).collect())
     }
 
-    /// Returns whether there was one to delete. Needs no sync: recovery deletes the segments that come back.
+    /// Deletes one obsolete segment, and returns whether there was one. This needs no sync: recovery deletes any
+    /// segment that reappears after a crash.
     fn delete_a_segment(&mut self) -> std::io::Result<bool> {
         // No new read can find an obsolete segment.
         let unused = self.obsolete.iter().position(|segment| Arc::strong_count(segment) == 1);
@@ -154,7 +155,7 @@ impl FileLog {
         anchor.filter(|anchor| state.term_at(index) == Some(anchor.position.term)).ok_or_else(|| damaged(group, index))
     }
 
-    /// The change of each group that `batches` make.
+    /// Validates `batches`, and returns the resulting change of each group.
     fn admit<'a>(&self, batches: &'a [Batch]) -> Result<Vec<GroupChange<'a>>, PersistError> {
         let mut admitted = BTreeMap::new();
         for batch in batches {

@@ -1,4 +1,4 @@
-//! Keeps pages that are damaged under an open database away from redb.
+//! Prevents redb from reading pages that were damaged while the database was open.
 //!
 //! redb verifies all pages when it opens a file, and trusts them afterwards. A damaged page can then make it panic
 //! twice, which aborts the process.

@@ -1,4 +1,4 @@
-//! The files around the database.
+//! The files in the log's directory.
 //!
 //! ```text
 //! FORMAT      engine and version: see `blockraft-log-directory`
@@ -43,7 +43,8 @@ impl LockedDirectory {
         self.allows_pieces.load(Ordering::Relaxed)
     }
 
-    /// Raises the format durably, unless it is raised already. From then on, earlier releases refuse the log.
+    /// Durably raises the format version to the one that allows pieces, if necessary. From then on, earlier releases
+    /// refuse the log.
     pub(crate) fn allow_pieces(&self) -> io::Result<()> {
         if !self.allows_pieces() {
             raise_format(&self.files, Engine::Redb, PIECES_VERSION)?;

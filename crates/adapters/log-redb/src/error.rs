@@ -1,4 +1,4 @@
-//! Why a log wasn't opened.
+//! Why a log couldn't be opened.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use blockraft_log::directory::OpenRefusal;
 use blockraft_log::{Cause, Damage};
 use thiserror::Error;
 
-/// Why a log wasn't opened.
+/// Why a log couldn't be opened.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -31,7 +31,7 @@ pub enum OpenError {
          empty directory"
     )]
     Damaged(#[source] Damage),
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("can't read or write the log")]
     Io(#[from] io::Error),
 }
@@ -47,7 +47,7 @@ impl OpenError {
         }
     }
 
-    /// Tells trouble that may pass, such as a full disk, from a file that is missing, short or wrong.
+    /// Distinguishes a temporary failure, such as a full disk, from a file that is missing, truncated or corrupt.
     pub(crate) fn of(error: impl Into<redb::Error>) -> Self {
         use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
         match error.into() {

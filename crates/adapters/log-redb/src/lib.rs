@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the traits of `blockraft-log`. Pass [`RedbLog::opener`] to a `RaftNode`.
+//! The crate implements the traits of `blockraft-log`. Pass [`RedbLog::opener`] to a `RaftNode`.
 //!
 //! # Example
 //!
@@ -61,7 +61,7 @@
 //!
 //! # Why redb
 //!
-//! fjall is about twice as fast, but takes some corruption for the end of its journal. With one bit flipped behind the
+//! fjall is about twice as fast, but takes some corruption for the end of its journal. With one bit flipped after the
 //! 51st of 100 synced entries, it opened without an error and kept 50. It also needs 42 packages, and redb needs 2.
 //!
 //! | median µs per synced append | 1 × 100 B | 64 × 100 B | 1 × 1 KiB | 64 × 1 KiB |
@@ -71,7 +71,7 @@
 //! | fjall 3.1.13 | 104 | 216 | 114 | 506 |
 //! | a plain file | 120 | 175 | 128 | 355 |
 //!
-//! These are the engines alone, with default options at `opt-level = 2`, taking turns in one run of 300 appends each.
+//! These are the engines alone, with default options at `opt-level = 2`, alternating in one run of 300 appends each.
 //! The machine had two shared cores of an AMD EPYC, and ext4 on a virtual disk.
 
 mod checked;

@@ -42,7 +42,8 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes
 
 const PAGE_BYTES: usize = 4096;
 
-/// A transaction with pieces also rewrites a path of their table, which would slow a smaller write down.
+/// Smaller transactions write no pieces: updating the `pieces` table rewrites a path of its B-tree, which would slow
+/// them down.
 const TRANSACTION_BYTES_MIN: usize = 16_000;
 
 /// With one size for nearly all pages, new entries of any length fit into the space of compacted ones.

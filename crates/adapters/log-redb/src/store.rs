@@ -114,7 +114,7 @@ impl RedbLog {
         error.into()
     }
 
-    /// The state of each group after `batches`.
+    /// Validates `batches`, and returns the resulting state of each group.
     fn admit(&self, batches: &[Batch]) -> Result<Vec<(GroupId, LogState)>, PersistError> {
         let mut admissions = BTreeMap::new();
         for batch in batches {

@@ -105,7 +105,7 @@ impl<'a> EntryJoiner<'a> {
         Ok(verify_body(head, body))
     }
 
-    /// After each entry was read once: whether every piece belongs to an entry.
+    /// Whether every piece belongs to an entry. Call this after each entry has been read exactly once.
     pub(crate) fn has_read_all_pieces(&mut self) -> Result<bool, redb::Error> {
         let stored = self.pieces()?.map(ReadableTableMetadata::len).transpose()?;
         Ok(stored.unwrap_or(0) == self.pieces_read)

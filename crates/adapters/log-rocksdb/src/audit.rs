@@ -27,7 +27,7 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
     for (group, record) in &records {
         states.insert(*group, LogState::empty(record.hard_state, record.anchor));
     }
-    // Entries come first in the order of keys: all keys before the first group record belong to entries.
+    // Entry keys sort first: all keys before the first group record belong to entries.
     for item in db.iterator(IteratorMode::Start) {
         let (key, value) = item.map_err(failed)?;
         let (group, index) = match key::parse(&key) {

@@ -15,7 +15,7 @@ pub(crate) struct DamagedLog<'a> {
     pub(crate) group: GroupId,
 }
 
-/// Sound entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
+/// Intact entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
 #[derive(Clone, Copy)]
 pub(crate) struct IntactRun {
     pub(crate) anchor: Anchor,
@@ -31,7 +31,7 @@ impl DamagedLog<'_> {
         Ok(self.value(&key::entry(self.group, index))?.and_then(|value| decode_entry(self.group, index, &value).ok()))
     }
 
-    /// The entries to save of a log that begins after `recorded`; `None` if neither position is known.
+    /// Chooses the entries to salvage from a log that begins after `recorded`; `None` if neither position is known.
     ///
     /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries
     /// are saved too, since their bodies may hold the only copy of some data.
@@ -76,7 +76,7 @@ impl DamagedLog<'_> {
         Ok(anchor_of(&earliest))
     }
 
-    /// The first entry, if it is sound.
+    /// The first entry, if it is intact.
     fn first(self) -> Result<Option<Anchor>, Cause> {
         let Some(db) = self.db else { return Ok(None) };
         let start = key::entry(self.group, LogIndex::ZERO);

@@ -26,8 +26,8 @@ pub(crate) struct LockedDirectory {
 
 impl Drop for LockedDirectory {
     fn drop(&mut self) {
-        // Closing the file isn't enough: a child process during its start holds a copy of the file, and thereby the
-        // lock, until it runs its own program. If unlocking fails, only closing the file is left.
+        // Closing the file isn't enough: a child process that is just being started holds a copy of the descriptor, and
+        // therefore the lock, until its `exec`. If unlocking fails, closing the file still releases the lock.
         let _ = self.lock.unlock();
     }
 }

@@ -40,14 +40,14 @@ pub(crate) fn synced() -> WriteOptions {
 }
 
 fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Error> {
-    // Options without a setter come first, since parsing them starts from a fresh copy.
+    // Options that have no setter are applied first, since parsing them starts from a fresh copy.
     let mut options = Options::default().get_options_from_string(UNSET)?;
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
     // RocksDB's default, which survives an ordinary torn tail; the watermark notices dropped records.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
-    // Recycled files would sync faster. But a replay reads the rest of their earlier contents as records or as damage,
-    // and then drops acknowledged writes, or fails.
+    // Recycled files would sync faster. But a replay reads their leftover old contents as records or as damage, and
+    // then drops acknowledged writes, or fails.
     options.set_recycle_log_file_num(0);
     // `avoid_flush_during_recovery` and `reuse_manifest_on_open` must stay off. After a failed sync, the old files may be
     // intact only in the page cache, so an opening has to copy what it replays into new files.
@@ -58,7 +58,7 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     options.set_level_zero_file_num_compaction_trigger(TABLES_MERGED);
     options.set_level_zero_slowdown_writes_trigger(2 * TABLES_MERGED);
     options.set_level_zero_stop_writes_trigger(3 * TABLES_MERGED);
-    // Entries are read back by lagging followers, in order and seldom twice.
+    // Entries are read back for lagging followers, sequentially and seldom twice.
     let mut tables = BlockBasedOptions::default();
     tables.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES));
     options.set_block_based_table_factory(&tables);
@@ -84,7 +84,7 @@ const MEMTABLES_MAX: i32 = 3;
 /// With memtables of 8 MiB, these tables hold more than the 256 MiB at which a log is compacted by default.
 const TABLES_MERGED: i32 = 40;
 const CACHE_BYTES: usize = 4 << 20;
-/// The size at which RocksDB begins a new text log. Two are kept.
+/// The size at which RocksDB starts a new info log file. Two files are kept.
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn zeros_from_the_earlier_use_of_a_recycled_file_cost_no_later_writes() {
-        // The second writer is that of release 0.1.0.
+        // The second set of options is the one that release 0.1.0 wrote with.
         for writer in ["", "track_and_verify_wals=true;recycle_log_file_num=4"] {
             let dir = tempfile::tempdir().unwrap();
             let config = RocksLogConfig { memtable_bytes: 1 << 20 };

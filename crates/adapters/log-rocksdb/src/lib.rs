@@ -5,8 +5,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the traits of `blockraft-log` and depends on no other adapter. Use it with `blockraft-node`,
-//! or pass [`RocksLog::opener`] to a `RaftNode`.
+//! The crate implements the traits of `blockraft-log` and depends on no other adapter. Use it with `blockraft-node`, or
+//! pass [`RocksLog::opener`] to a `RaftNode`.
 //!
 //! # Example
 //!

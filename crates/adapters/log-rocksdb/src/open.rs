@@ -34,7 +34,7 @@ pub enum FormatError {
         /// The directory.
         path: PathBuf,
     },
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("can't create a log in {path}")]
     Io {
         /// The directory.
@@ -42,7 +42,7 @@ pub enum FormatError {
         /// The system's error.
         source: io::Error,
     },
-    /// The database refused.
+    /// A database operation failed.
     #[error("the database in {path} can't be created")]
     Database {
         /// The directory.
@@ -52,7 +52,7 @@ pub enum FormatError {
     },
 }
 
-/// Why a log wasn't opened.
+/// Why a log couldn't be opened.
 ///
 /// `Foreign…`, `Lost…`, `Watermark…` and `Damaged` mean that the node can no longer prove what it promised: it must not
 /// vote or acknowledge with this directory. When the initial verification fails, the files stay unchanged for
@@ -94,7 +94,7 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
-    /// Acknowledged entries are missing at the end, and the caller didn't allow going on without them.
+    /// Acknowledged entries are missing at the end, and the caller didn't allow continuing without them.
     #[error("group {group} acknowledged its log up to at least {}, but only {left} is left of it", lost.index)]
     LostTail {
         /// The group.
@@ -103,7 +103,7 @@ pub enum OpenError {
         lost: LostTail,
         /// The last position of the remaining log.
         left: Position,
-        /// Why the node may not go on.
+        /// Why the node may not continue.
         source: Cause,
     },
     /// The log has an entry of a later term at the index of an acknowledged entry.
@@ -114,7 +114,7 @@ pub enum OpenError {
         /// The last position in the watermark.
         acknowledged: Position,
     },
-    /// The log has another vote than the acknowledged vote.
+    /// The vote in the log differs from the acknowledged vote.
     #[error("group {group} acknowledged {acknowledged:?}, but its log has {found:?}")]
     ForeignVote {
         /// The group.
@@ -149,7 +149,7 @@ pub enum OpenError {
     Damaged {
         /// The group.
         group: GroupId,
-        /// The place of the damage; zero is the group's record.
+        /// The index of the damaged entry, or zero for the group's record.
         index: LogIndex,
         /// A description of the damage.
         what: &'static str,
@@ -162,7 +162,7 @@ pub enum OpenError {
         /// A description of the contradiction.
         what: &'static str,
     },
-    /// The database refused, for instance because of a missing or damaged file.
+    /// A database operation failed, for instance because of a missing or damaged file.
     #[error("the database in {path} can't be opened")]
     Database {
         /// The directory.
@@ -170,7 +170,7 @@ pub enum OpenError {
         /// The database's error.
         source: Cause,
     },
-    /// The file system refused.
+    /// A file system operation failed.
     #[error("the log in {path} can't be read")]
     Io {
         /// The directory.
@@ -251,7 +251,7 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     path.parent().map_or(Ok(()), |parent| sync_directory(named(parent))).map_err(io)
 }
 
-/// Decides whether a group may go on with only the beginning of its log, and gives the reason if not.
+/// Decides whether a group may continue after losing the end of its log, and gives the reason if not.
 pub(crate) type LossCheck<'a> = &'a mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>;
 
 /// Opens the log at `path`: all data is read and compared with the watermarks before RocksDB may change a file.
@@ -307,7 +307,7 @@ pub(crate) fn open(
     Ok(OpenedLog { shared: SharedDatabase::new(db, directory), members })
 }
 
-/// The marks of all watermarks in the directory.
+/// Reads the watermark records of all groups in the directory.
 fn testimonies(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, WatermarkRecord>, OpenError> {
     let path = directory.path();
     let io = |source| OpenError::Io { path: path.to_path_buf(), source };
@@ -343,7 +343,8 @@ fn confront(
 }
 
 /// The database is in its current or in an earlier state: replay may end early, but never skips a record. Term and vote
-/// are in the watermark before the node answers with them, so no acknowledged vote is lost with the end of the log.
+/// are in the watermark before the node sends them in a response, so no acknowledged vote is lost with the end of the
+/// log.
 fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
     let acknowledged = mark.hard_state;
     let found = state.hard_state;
@@ -361,9 +362,9 @@ fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) ->
         Some(term) if acknowledged.term < term => {
             return Err(OpenError::ForeignAcknowledged { group, acknowledged });
         }
-        // The log from before a truncation.
+        // The log was rolled back to its state before a truncation.
         Some(term) if term < acknowledged.term => is_cut = true,
-        // The entry was compacted away, hence committed, unless it lies beyond the end.
+        // The entry was compacted, and therefore committed, unless its index is past the end of the log.
         Some(_) | None => is_cut |= state.last.position.index < acknowledged.index,
     }
     state.lost_tail = mark.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term));
@@ -373,7 +374,7 @@ fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) ->
     Ok(())
 }
 
-/// The mark for the watermark of an open group.
+/// The watermark record for the current state of a group.
 pub(crate) fn seen(state: &LogState) -> WatermarkRecord {
     let LogState { hard_state, lost_tail, last, .. } = *state;
     WatermarkRecord { stage: CreationStage::Live, hard_state, position: last.position, lost_tail }
@@ -397,7 +398,7 @@ fn newer(path: &Path, found: u32) -> OpenError {
     OpenError::Newer { path: path.to_path_buf(), found, known: directory::VERSION }
 }
 
-/// The parent of a relative path without a folder is the empty path, which can't be opened.
+/// The parent of a relative path with a single component is the empty path, which can't be opened.
 fn named(parent: &Path) -> &Path {
     if parent.as_os_str().is_empty() { Path::new(".") } else { parent }
 }

@@ -1,4 +1,4 @@
-//! The log of a member in one call: formatted at the first start, and opened at each start.
+//! Opens a member's log in one call, and formats it first if it doesn't exist yet.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! The values: entries and group records, with a version and a checksum that covers the key.
 //!
 //! All numbers are little-endian. The checksum is CRC32C over the key and all earlier bytes of the value, so that a
-//! value under another key is damage, not data. Decoding is total: any bytes give a value or a reason.
+//! value under another key is damage, not data. Decoding never panics: any bytes give a value or an error.
 
 use blockraft_log::Anchor;
 use blockraft_types::{

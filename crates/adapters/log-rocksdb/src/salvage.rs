@@ -1,7 +1,7 @@
-//! Saves the sound part of a damaged log into a new log.
+//! Saves the intact part of a damaged log into a new log.
 //!
-//! The new log knows that it [lost its end](blockraft_log::LogState::lost_tail), even if only the watermark is damaged:
-//! without the watermark, the acknowledged entries and the member's vote are unknown.
+//! The new log records that it [lost its end](blockraft_log::LogState::lost_tail), even if only the watermark is
+//! damaged: without the watermark, the acknowledged entries and the member's vote are unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -36,7 +36,7 @@ pub enum SalvageError {
         /// The directory.
         path: PathBuf,
     },
-    /// The record with the beginning of a group's log is damaged itself.
+    /// The record that says where a group's log begins is itself damaged.
     #[error("can't verify the beginning of the log in {path}: {what}")]
     NoBeginning {
         /// The directory.
@@ -65,7 +65,7 @@ pub enum SalvageError {
 impl RocksLog {
     /// Copies the beginning of a damaged log, up to the damage, into a new log at `to`.
     ///
-    /// The damaged log stays as it is. The new log [knows](blockraft_log::LogState::lost_tail) that it lost its end.
+    /// The damaged log stays as it is. The new log [records](blockraft_log::LogState::lost_tail) that it lost its end.
     ///
     /// # Errors
     ///
@@ -76,8 +76,8 @@ impl RocksLog {
 
     /// As [`salvage`](Self::salvage), with the positions up to which the groups' state machines have `applied` the log.
     ///
-    /// Damage before such a position costs none of the later entries. If nothing of a group can be read, its new log is
-    /// empty and begins at the position, with term and vote of the watermark.
+    /// Damage before such a position doesn't prevent the later entries from being saved. If nothing of a group can be
+    /// read, its new log is empty and begins at the position, with term and vote of the watermark.
     ///
     /// # Errors
     ///
@@ -202,7 +202,7 @@ impl SalvageBatches {
     }
 }
 
-/// The later hard state of database and watermark: either may have lost the newest write.
+/// The newer of the hard states in the database and in the watermark: either may have lost the latest write.
 fn newest(recorded: HardState, marked: Option<HardState>) -> HardState {
     match marked {
         Some(marked) if (recorded.term, recorded.voted_for.is_some()) < (marked.term, marked.voted_for.is_some()) => {

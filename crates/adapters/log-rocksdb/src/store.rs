@@ -77,11 +77,11 @@ impl RocksLog {
         Self::open_although(path, config, |_, _| Err("the caller requires an intact log".into()))
     }
 
-    /// Opens as [`open_with`](Self::open_with) does, and accepts the loss of a log's end if `may_go_on` agrees.
+    /// Like [`open_with`](Self::open_with), but accepts the loss of a log's end if `may_go_on` agrees.
     ///
-    /// `may_go_on` gets every group with such a loss, and the rest of its log. Consensus can bear the loss if other
-    /// members hold the lost entries. The log [knows](LogState::lost_tail) of the loss until it is made good, even
-    /// after restarts.
+    /// `may_go_on` is called for every group with such a loss, with the state of its remaining log. Raft can tolerate
+    /// the loss if other members hold the lost entries. The log [records](LogState::lost_tail) the loss until it is
+    /// repaired, even across restarts.
     ///
     /// # Errors
     ///
@@ -94,9 +94,9 @@ impl RocksLog {
         Self::open_bounded(path, config, OPEN_FILES_MAX, may_go_on)
     }
 
-    /// Opens as [`open_although`](Self::open_although) does, with a limit of the files that RocksDB keeps open.
+    /// Opens as [`open_although`](Self::open_although) does, with a limit on the files that RocksDB keeps open.
     ///
-    /// RocksDB takes no limit below 20.
+    /// RocksDB raises a lower limit to 20.
     ///
     /// # Errors
     ///
@@ -131,7 +131,7 @@ impl RocksLog {
             let ticket = PersistTicket::new(group, PersistNumber(1));
             vec![Batch { hard_state: Some(HardState { term, voted_for: None }), ..Batch::new(ticket) }]
         };
-        // A snapshot becomes durable before its term does.
+        // The hard state's term may lag, because a snapshot becomes durable before its term does.
         let term = hard_state.term.max(last.position.term);
         if hard_state.term < term {
             self.persist(entering(term))?;
@@ -211,8 +211,8 @@ impl RocksLog {
         Ok(tickets)
     }
 
-    /// Lowers watermarks before a truncation, which must not reach the log while a watermark still vouches for dropped
-    /// entries.
+    /// Lowers the watermarks before a truncation. The log must not be truncated while a watermark still covers the
+    /// dropped entries.
     fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchAdmission>) -> io::Result<()> {
         for (&group, admission) in admissions {
             let member = self.members.get_mut(&group).expect("only existing groups are admitted");
@@ -237,7 +237,7 @@ impl RocksLog {
         } else if seen == (WatermarkRecord { position: seen.position, ..mark }) {
             member.watermark.raise(group, seen.position)?
         } else {
-            // Term and vote are never late: they are on the device before the caller gets the receipt.
+            // The term and vote never lag: they are synced before the caller gets the receipt.
             member.watermark.put_synced(group, seen)?;
             WriteDurability::Synced
         };
@@ -261,7 +261,7 @@ impl RocksLog {
 
     fn count_mark(&mut self, written: WriteDurability) {
         let (syncs, marks) = match written {
-            // A synced mark is copied into the other slot.
+            // A synced record is also copied into the other slot.
             WriteDurability::Synced => (1, 2),
             WriteDurability::Unsynced => (0, 1),
         };

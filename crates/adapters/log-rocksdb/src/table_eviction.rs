@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use rocksdb::DB;
 
-/// Follows the writes to a database, and evicts each new table file once.
+/// Tracks the writes to a database, and evicts each new table file once.
 #[derive(Debug)]
 pub(crate) struct TableEviction {
-    /// So many written bytes lie between two searches for new files.
+    /// The number of bytes written between two searches for new files.
     interval_bytes: u64,
     written_bytes: u64,
     /// The files that the last search found.
@@ -19,8 +19,8 @@ pub(crate) struct TableEviction {
 }
 
 impl TableEviction {
-    /// For a database that writes a file for every `memtable_bytes`. Its present files stay cached, since evicting
-    /// them all would hold up a write.
+    /// Creates the tracker for a database that writes one table file per `memtable_bytes`. Existing files stay cached,
+    /// since evicting them all would hold up a write.
     pub(crate) fn new(memtable_bytes: usize, db: &DB) -> Self {
         Self { interval_bytes: memtable_bytes as u64 / 2, written_bytes: 0, known: table_names(db) }
     }

@@ -1,14 +1,15 @@
 //! The watermark: a small file per group, outside the database, with the state that the node has acknowledged.
 //!
-//! RocksDB's replay ends in silence at the first record that doesn't verify, so a flipped bit can take acknowledged
-//! entries, or a vote, without a trace. The watermark records how far the log reached.
+//! RocksDB's replay stops silently at the first corrupt record, so a flipped bit can lose acknowledged entries, or a
+//! vote, without a trace. The watermark records how far the log reached.
 //!
-//! Two slots of [`SLOT_BYTES`] hold a mark each, with a sequence number and a CRC32C; the valid mark with the higher
-//! number counts. The last *synced* slot is never overwritten, so a torn write leaves it intact. A synced mark is then
-//! copied into the other slot, so that a single damaged slot is survived.
+//! The file has two slots of [`SLOT_BYTES`]. Each holds a record with a sequence number and a CRC32C, and the valid
+//! record with the higher number is the current one. The last *synced* slot is never overwritten, so a torn write
+//! leaves it intact. A synced record is then copied into the other slot, so that the watermark survives one damaged
+//! slot.
 //!
-//! The watermark also records a lost end of the log, until the loss is made good. A mark with a loss has version 2 and
-//! is longer than other marks; programs that know only version 1 refuse it by name.
+//! If the log has lost its end, the watermark also records that until the loss is repaired. Such a record has version 2
+//! and is longer than the others; programs that know only version 1 refuse it because of its version.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -31,7 +32,7 @@ pub(crate) struct WatermarkRecord {
     pub(crate) lost_tail: Option<LostTail>,
 }
 
-/// How far the creation of a group came.
+/// How far the creation of a group has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CreationStage {
     /// The group may or may not be in the database, and no entry or vote was acknowledged.
@@ -54,7 +55,7 @@ pub(crate) struct Watermark {
 /// The content of a watermark file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WatermarkContents {
-    /// The valid mark.
+    /// The current valid record.
     Mark(WatermarkRecord),
     /// Written by a later version of the program.
     Newer(u32),
@@ -62,7 +63,7 @@ pub(crate) enum WatermarkContents {
     Damaged,
 }
 
-/// Whether a write to the file waited for the device.
+/// Whether a write to the file was synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WriteDurability {
     Synced,
@@ -103,7 +104,8 @@ impl Watermark {
     /// Creates the watermark of a group, before the group itself. The file is synced, but not its directory.
     pub(crate) fn create(directory: &Path, group: GroupId) -> io::Result<Self> {
         let options = OpenOptions::new().read(true).write(true).create(true).truncate(true).clone();
-        // Under its final name, a file that a crash left without a mark would count as damage.
+        // The file is written under a temporary name: under its final name, a file that a crash left without a record
+        // would count as damage.
         let unfinished = path(directory, group).with_extension("new");
         let file = options.open(&unfinished)?;
         file.set_len(2 * SLOT_BYTES)?;
@@ -134,8 +136,8 @@ impl Watermark {
         let is_level =
             matches!(slots, [SlotContent::Mark(_, one), SlotContent::Mark(_, other)] if one == mark && other == mark);
         if !is_level {
-            // Written twice: the first write leaves a synced slot beside the slot that counted so far, and the second
-            // replaces the latter.
+            // Written twice: the first write syncs the spare slot, and the second replaces the slot that was current
+            // until now.
             watermark.put_synced(group, mark)?;
             watermark.put_synced(group, mark)?;
         }
@@ -146,7 +148,7 @@ impl Watermark {
         self.mark
     }
 
-    /// Replaces the mark and waits for the device.
+    /// Replaces the record, and syncs the file.
     pub(crate) fn put_synced(&mut self, group: GroupId, mark: WatermarkRecord) -> io::Result<()> {
         self.put(group, mark)?;
         self.file.sync_data()?;
@@ -155,11 +157,11 @@ impl Watermark {
             WatermarkSlot::Second => WatermarkSlot::First,
         };
         self.unsynced_raises = 0;
-        // The copy needs no sync: until it arrives the other slot counts.
+        // The copy needs no sync: until it is on disk, the other slot is used.
         self.put(group, mark)
     }
 
-    /// Raises the position. Only one in [`RAISES_PER_SYNC`] calls waits for the device.
+    /// Raises the position. Only one in [`RAISES_PER_SYNC`] calls syncs the file.
     pub(crate) fn raise(&mut self, group: GroupId, position: Position) -> io::Result<WriteDurability> {
         let mark = WatermarkRecord { position, ..self.mark };
         self.unsynced_raises += 1;
@@ -276,16 +278,16 @@ fn parse(group: GroupId, bytes: &[u8]) -> Result<SlotContent, RecordDamage> {
 
 const NAME: &str = "watermark-";
 const MAGIC: &[u8; 8] = b"brlogmrk";
-/// The latest version, for marks with a loss.
+/// The latest version, used for records of a log that has lost its end.
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LOSS: u32 = 1;
 const WRONG: RecordDamage = RecordDamage("not a watermark of this group");
-/// Length of a mark without a loss.
+/// The length of a record without a loss.
 pub(crate) const MARK_BYTES: usize = 62;
 /// Additional length of a loss: term, index, checksum.
 const LOSS_BYTES: usize = 20;
 /// Far enough apart that a torn page never damages both slots.
 const SLOT_BYTES: u64 = 4_096;
-/// Waiting for the device at every raise would double the syncs per batch. After a power cut the position may therefore
-/// lag by this number of batches; after the death of the process alone it never lags.
+/// A sync at every raise would double the syncs per batch. After a power cut, the position may therefore lag by this
+/// number of batches. After a process crash it never lags.
 const RAISES_PER_SYNC: u32 = 32;

@@ -23,11 +23,11 @@ pub(crate) struct AgeHeader {
 /// Why a header is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeaderError {
-    /// It is altered, or not an age header.
+    /// The header was altered, or is not an age header.
     Invalid,
-    /// It is for another key, or its key stanza is altered.
+    /// The header is for another key, or its key stanza was altered.
     OtherKey,
-    /// It is authentic, but wasn't written under this name.
+    /// The header is authentic, but was written for an object with another name.
     OtherName,
 }
 
@@ -51,8 +51,8 @@ impl AgeHeader {
     }
 }
 
-/// The length of the header that begins with `start`. If its end isn't in `start`, a greater length that the object has
-/// at least. The `age` crate adds a stanza of random length to each header.
+/// The length of the header that begins with `start`. If `start` doesn't contain the header's end, returns a lower
+/// bound that is greater than the length of `start`. The `age` crate adds a stanza of random length to each header.
 pub(crate) fn length_needed(start: &[u8]) -> usize {
     match start.windows(MAC_PREFIX.len()).position(|window| window == MAC_PREFIX) {
         Some(at) => at + MAC_PREFIX.len() + MAC_AND_NONCE_BYTES,
@@ -98,7 +98,7 @@ pub(crate) const NAME_BYTES_MAX: usize = 256;
 
 pub(crate) const HEADER_BYTES_MAX: usize = 1_024;
 
-/// A header with nothing but an X25519 stanza, and the nonce.
+/// The length of the shortest header, with only an X25519 stanza, including the nonce.
 const HEADER_BYTES_MIN: usize = 184;
 
 const LABEL_TAG: &str = "blockraft-object";

@@ -1,8 +1,8 @@
 //! Encrypts the objects of a blockraft object store in the [age](https://age-encryption.org/v1) format.
 //!
-//! Layer 2. [`EncryptedObjects`] wraps any object store, and the `age` command decrypts each object that it stores. The
-//! `age` crate does all the cryptography. Requests need a Tokio runtime, on whose blocking pool the contents are
-//! encrypted and decrypted.
+//! [`EncryptedObjects`] wraps any object store, and the `age` command decrypts each object that it stores. The `age`
+//! crate does all the cryptography. Requests need a Tokio runtime, on whose blocking pool the contents are encrypted
+//! and decrypted.
 //!
 //! ```
 //! use std::sync::Arc;

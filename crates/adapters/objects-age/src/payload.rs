@@ -40,8 +40,8 @@ pub(crate) fn stored_range(header: &AgeHeader, range: &Range<u64>) -> Range<u64>
     start_of(range.start / CHUNK_BYTES)..start_of(range.end.div_ceil(CHUNK_BYTES)).min(stored_length(header))
 }
 
-/// The plaintext length of an object that has `stored` bytes. If those are too few or too many, the length of the chunks
-/// before the damage.
+/// The plaintext length of an object that has `stored` bytes. If that stored length is wrong, returns the length of the
+/// chunks before the damage.
 pub(crate) fn plain_length(header: &AgeHeader, stored: u64) -> u64 {
     if stored == stored_length(header) {
         return header.length;

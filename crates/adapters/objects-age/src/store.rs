@@ -30,7 +30,7 @@ use crate::payload::{decrypt, encrypt, plain_length, stored_range};
 pub struct EncryptedObjects {
     inner: Arc<dyn ObjectStore>,
     key: EncryptionKey,
-    /// Saves requests. An entry is outdated once its object is replaced.
+    /// A cache of headers, which saves requests. An entry is outdated once its object is replaced.
     headers: Arc<Mutex<HashMap<String, AgeHeader>>>,
 }
 
@@ -122,7 +122,7 @@ impl EncryptedObjects {
         let length = match self.read_header(&name, Some(stored)).await {
             Ok(Ok(header)) => plain_length(&header, stored).max(header.length.min(1)),
             Ok(Err(_)) => 1,
-            // It did exist during the listing, which matters for locks.
+            // The object existed during the listing, so it is still listed. That matters for lock objects.
             Err(error) if error.kind() == ErrorKind::NotFound => 1,
             Err(error) => return Err(error),
         };
@@ -227,7 +227,7 @@ fn failed(verb: &str, name: &str, error: &dyn fmt::Display) -> ObjectError {
 /// The end of the name of every stored object.
 pub const SUFFIX: &str = ".age";
 
-/// About 10 MiB, and enough for the packs and indexes of 256 GiB.
+/// The most cached headers. They take about 10 MiB, and are enough for the packs and indexes of 256 GiB.
 const HEADERS_MAX: usize = 16_384;
 
 /// Headers that a listing reads at a time.

@@ -49,7 +49,7 @@ pub(crate) fn url(name: &str, prefix: &Path) -> String {
     format!("s3://{name}/{prefix}").trim_end_matches('/').to_owned()
 }
 
-/// The count ends the attempts at a dead server.
+/// If the server is down, `max_retries` ends the attempts long before `retry_timeout` would.
 const RETRY: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(500), max_backoff: Duration::from_secs(2), base: 3.0 },
     max_retries: 4,

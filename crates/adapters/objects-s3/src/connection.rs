@@ -1,4 +1,4 @@
-//! HTTP to an S3 server, with time limits on silence alone.
+//! The HTTP connection to an S3 server, which times out only when no data moves.
 //!
 //! A slow transfer doesn't time out while it makes progress. Transient failures are retried:
 //!
@@ -29,7 +29,7 @@ use tokio::time::{Instant, timeout};
 use crate::failure::{ServerInfo, element, refused, root_cause};
 use crate::{listing, short_body, upload};
 
-/// Two clients, since reqwest's limit on a pause in an answer also runs during an upload.
+/// Has two HTTP clients, because reqwest's read timeout, meant for pauses in a response, also runs during an upload.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
     downloads: Client,
@@ -84,7 +84,7 @@ impl Connection {
         Ok(Self { downloads, uploads, endpoint: endpoint.clone(), server })
     }
 
-    /// `None` after a silence.
+    /// Sends a request. Returns `None` if no data moved for `pause_max`.
     async fn send(&self, request: HttpRequest, pause_max: Duration) -> Option<Result<HttpResponse, HttpError>> {
         match request.body().content_length() {
             0 => timeout(pause_max, self.downloads.call(request)).await.ok(),
@@ -105,7 +105,7 @@ impl HttpService for Connection {
         if !Url::parse(&request.uri().to_string()).is_ok_and(|url| url.origin() == self.endpoint.origin()) {
             return Err(HttpError::new(HttpErrorKind::InvalidRequest, refused("not the configured endpoint")));
         }
-        // The role of a container without a token.
+        // A container role without a token produces an empty header.
         if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {
             request.headers_mut().remove(AUTHORIZATION);
         }
@@ -125,16 +125,17 @@ impl HttpService for Connection {
                 break;
             }
         }
-        // The library would repeat a `Timeout`, and multiply the wait.
+        // `object_store` would retry an error of kind `Timeout`, and multiply the wait.
         Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("silent for {seconds} s"))))
     }
 }
 
-/// The library goes by the status alone, and would read the body of an error to its end.
+/// Normalizes a response for `object_store`, which looks only at the status, and would read the body of an error to its
+/// end.
 async fn with_usual_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
     let (mut head, mut body) = response.into_parts();
     if head.status == StatusCode::OK && head.headers.contains_key(CONTENT_RANGE) {
-        // As from `rclone serve s3`. Range and length are still checked.
+        // `rclone serve s3` responds like this. The range and length are still checked.
         head.status = StatusCode::PARTIAL_CONTENT;
     } else if !head.status.is_success() {
         let text = short_body::read(body.bytes_stream()).await?;
@@ -174,13 +175,14 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(10);
 const RESPONSE_SECONDS_MAX: u64 = 30;
 
-/// Between two pieces of an answer. Longer than the wait for the answer's head, which has to end first.
+/// The longest pause between two chunks of a response body. It is longer than the timeout for the response headers,
+/// which must expire first.
 const PAUSE_MAX: Duration = Duration::from_secs(RESPONSE_SECONDS_MAX + 5);
 
-/// What the buffers on the way are taken to hold of an upload.
+/// How many bytes of an upload the network buffers are assumed to hold.
 const BUFFERED_BYTES: u64 = 1 << 20;
 
-/// Bytes per second at which those buffers are taken to drain.
+/// The rate at which the network buffers are assumed to drain, in bytes per second.
 const DRAIN_RATE_MIN: u64 = 16 * 1024;
 
 /// Long, so that a slow transfer is retried too, and below the 15 minutes for which a signature is valid.

@@ -1,4 +1,4 @@
-//! Objects as files in a folder.
+//! Objects as files in a directory.
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -17,8 +17,8 @@ use crate::failure::{StoreLocation, refused};
 use crate::objects::{ObjectStoreAdapter, prefix_path};
 use crate::walk::{DirectoryWalk, staged_name};
 
-/// The library's local store, plus private subfolders, synced deletes and the removal of staging files. A root that
-/// vanishes is an error, and is neither taken for empty nor created again.
+/// The local store of `object_store`, plus private subdirectories, synced deletes and the removal of staging files. If
+/// the root directory disappears, that is an error: it is neither treated as empty nor created again.
 #[derive(Debug)]
 pub(crate) struct DirectoryStore {
     root: PathBuf,
@@ -118,7 +118,7 @@ fn create_parents(root: &Path, key: &str) -> io::Result<()> {
 fn create_private(dir: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        // The creator of an existing folder may not have synced yet.
+        // The process that created an existing directory may not have synced it yet.
         _ => sync_parent(dir),
     }
 }

@@ -36,7 +36,8 @@ impl StoreLocation {
             (Self::Directory(root), None) => of_disk(root, error),
             (Self::Bucket { server: server @ ServerInfo { endpoint, .. }, .. }, None) => {
                 match of_server(endpoint, verb, error) {
-                    // The server took the bucket's name for a key, so it had found a bucket in the URL before.
+                    // The server treated the bucket's name as an object key, so the endpoint's URL already names a
+                    // bucket.
                     (NotFound, _) if verb == "list" => {
                         (Refused, format!("the endpoint {endpoint} names a bucket; leave that out of AWS_ENDPOINT_URL"))
                     }
@@ -71,7 +72,8 @@ impl ServerInfo {
         self.has_responded.store(true, Ordering::Relaxed);
     }
 
-    /// Quotes only status and code of an answer, which may hold keys.
+    /// Describes a failed request for a role's credentials. Quotes only the status and error code, because the response
+    /// may contain keys.
     pub(crate) fn explain_role(&self, error: &(dyn Error + 'static)) -> ObjectError {
         let advice = "check the role, its token, and the variables for AWS_CREDENTIAL_SOURCE";
         let say = |why: &str| format!("no keys from {} ({why}); {advice}", self.endpoint);
@@ -93,13 +95,14 @@ impl ServerInfo {
         if is_busy || self.is_out(error) { ObjectError::outage(say(&why)) } else { refused(say(&why)) }
     }
 
-    /// The library retries with the credentials of its first attempt, but a new request gets fresh ones.
+    /// `object_store` retries with the credentials of its first attempt, but a new request gets fresh ones.
     fn has_expired_role(&self, error: &(dyn Error + 'static)) -> bool {
         let code = cause::<RetryError>(error).and_then(|response| element(response.body()?, "Code"));
         self.uses_role && code == Some("ExpiredToken")
     }
 
-    /// An address that has never answered is more likely mistyped.
+    /// Whether an error indicates a temporary outage. If the server has never responded, its address is more likely
+    /// mistyped.
     fn is_out(&self, error: &(dyn Error + 'static)) -> bool {
         match cause::<RetryError>(error).and_then(RetryError::status) {
             Some(status) => matches!(status.as_u16(), 408 | 409 | 429 | 500 | 502..=504 | 520..),
@@ -138,7 +141,8 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
 }
 
 fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
-    // The library drops the whole page of a listing with such a key. Callers may skip a refusal, and would miss the rest.
+    // `object_store` drops a whole page of a listing that has such a key. This must not be reported as a refusal, which
+    // callers may skip, or they would miss the other keys.
     if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
         let advice = "rename or delete that object with another S3 client, or use a prefix without it";
         return (Unavailable, format!("the key {path:?} has `//`, `.`, `..` or a control character; {advice}"));
@@ -146,7 +150,7 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     if let Some(error_response) = cause::<RetryError>(error)
         && cause::<HttpError>(error).is_none()
     {
-        // The library drops the status of a redirect without a location.
+        // `object_store` drops the status of a redirect without a location.
         return of_response(
             verb,
             error_response.status().map_or(301, |status| status.as_u16()),
@@ -171,7 +175,7 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     }
 }
 
-/// Quotes only code and region: the rest of an answer may repeat keys and tokens.
+/// Quotes only the error code and the region: the rest of a response may repeat keys and tokens.
 pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, String) {
     let code = element(body, "Code").unwrap_or_default();
     // Garage tells these causes apart only in the message.

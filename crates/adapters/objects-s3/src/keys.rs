@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 pub(crate) struct RefreshingCredentials<R> {
     last: Mutex<(Instant, Arc<AwsCredential>)>,
-    /// With `None`, the last keys stay.
+    /// Reads the current keys. If it returns `None`, the previous keys stay in use.
     read: R,
 }
 

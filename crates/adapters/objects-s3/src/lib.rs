@@ -1,8 +1,8 @@
 //! Implements blockraft's object store trait for S3 buckets and local directories.
 //!
-//! Layer 2, and the only user of the `object_store` crate. A [`Target`] identifies a store and opens it. For a bucket,
-//! set an endpoint and either access keys or a role in [`S3Settings`]. The crate never contacts AWS or a metadata
-//! service by default.
+//! This is the only crate of the workspace that uses `object_store`. A [`Target`] identifies a store and opens it. For
+//! a bucket, set an endpoint and either access keys or a role in [`S3Settings`]. The crate never contacts AWS or a
+//! metadata service by default.
 //!
 //! Requests need a Tokio runtime with I/O and timers. A put into a bucket hashes its bytes on the calling task.
 //!

@@ -1,6 +1,7 @@
-//! Checks each page of a listing, since callers delete and restore by what a listing lacks.
+//! Checks that each page of a listing is complete, because callers delete and restore objects based on what a listing
+//! lacks.
 //!
-//! The library takes any XML for an empty list, and ignores `IsTruncated`.
+//! `object_store` treats any unexpected XML as an empty list, and ignores `IsTruncated`.
 
 use blockraft_objects::{ErrorKind, ObjectError};
 use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse};
@@ -15,7 +16,7 @@ pub(crate) fn is_requested(request: &HttpRequest) -> bool {
 
 /// Lets a successful response pass only if it is the last page or leads to the next one.
 pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, HttpError> {
-    // Not a refusal, which callers may skip.
+    // Not reported as a refusal, because callers may skip those.
     let fail = |text: &str| Err(HttpError::new(HttpErrorKind::Unknown, ObjectError::new(ErrorKind::Unavailable, text)));
     let (mut head, body) = response.into_parts();
     let body = short_body::read_up_to(body.bytes_stream(), PAGE_BYTES_MAX).await?;

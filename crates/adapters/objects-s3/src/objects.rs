@@ -1,4 +1,4 @@
-//! The seam's requests as requests of the crate `object_store`.
+//! Implements the object store trait on top of the `object_store` crate.
 
 use std::fmt;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use object_store::{Attribute, GetOptions, GetResult, GetResultPayload, ObjectSto
 
 use crate::failure::{StoreLocation, cause, refused};
 
-/// A store of the library, with errors for operators.
+/// Wraps a store of the `object_store` crate, and rewrites its errors for operators.
 pub(crate) struct ObjectStoreAdapter {
     inner: Box<dyn object_store::ObjectStore>,
     site: StoreLocation,
@@ -53,7 +53,7 @@ impl ObjectStoreAdapter {
         let too_short = match cause::<RetryError>(&error) {
             Some(response) => response.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
             None if cause::<HttpError>(&error).is_some() || cause::<ObjectError>(&error).is_some() => false,
-            // The library's own error for a range has no public type.
+            // The error of `object_store` for an invalid range has no public type.
             None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
         };
         if too_short { Ok(None) } else { Err(error) }
@@ -102,7 +102,7 @@ impl ObjectStore for ObjectStoreAdapter {
         let prefix = prefix.to_owned();
         self.inner
             .list(Some(&path))
-            // Web consoles mark a folder with an empty object of the folder's name.
+            // Web consoles mark a prefix as a directory with an empty object of the same name.
             .try_filter(move |object| future::ready(object.location != path))
             .map_ok(|object| ObjectInfo::new(object.location, object.size))
             .map_err(move |error| site.explain("list", &prefix, &error))
@@ -135,12 +135,14 @@ pub(crate) fn prefix_path(prefix: &str) -> Result<Path, ObjectError> {
     if prefix.is_empty() { Ok(Path::default()) } else { key_path(prefix) }
 }
 
-/// Refuses keys that leave the store, that a listing would change, or that look like a staging file.
+/// Refuses keys that would escape the store's root, that a listing would return in a changed form, or that look like a
+/// staging file.
 fn key_path(key: &str) -> Result<Path, ObjectError> {
     Path::parse(key).ok().filter(|path| !key.is_empty() && path.as_ref() == key && !key.contains('#')).ok_or_else(
         || refused(format!("invalid key {key:?}: use names between single slashes, without `.`, `..` and `#`")),
     )
 }
 
-/// Cheap classes bill a least size and time, which suits neither locks nor manifests.
+/// Smaller objects don't use the configured storage class. Cheap classes bill for a minimum size and duration, which
+/// suits neither locks nor manifests.
 const CLASS_BYTES_MIN: usize = 128 << 10;

@@ -1,4 +1,4 @@
-//! The forms of requests in which providers differ.
+//! Request options that differ between S3 providers.
 
 use blockraft_objects::ObjectError;
 use object_store::aws::{AmazonS3Builder, Checksum};
@@ -37,7 +37,7 @@ impl<'a> RequestOptions<'a> {
     pub(crate) fn endpoint(&self, mut server: Url, bucket: &str) -> Result<Url, ObjectError> {
         if self.is_virtual {
             let host = server.domain().map(|domain| format!("{bucket}.{domain}"));
-            // A host name loses its capitals, and would name another bucket.
+            // Host names are converted to lower case, so a bucket name with capitals would then name another bucket.
             if !host.is_some_and(|host| server.set_host(Some(&host)).is_ok() && server.domain() == Some(&host)) {
                 return Err(refused(format!(
                     "{STYLE}=virtual needs a host name in AWS_ENDPOINT_URL, and a bucket name in lower case"

@@ -1,7 +1,7 @@
-//! Temporary keys from a service whose address the operator has named.
+//! Temporary credentials for a role, from a service whose address the operator has configured.
 //!
-//! With an incomplete configuration, the library asks AWS or a metadata address. So a role is complete or refused, and
-//! its connection reaches only the named service.
+//! With an incomplete configuration, `object_store` would contact AWS or a metadata address. So an incomplete role is
+//! refused, and a role's connection reaches only the configured service.
 //!
 //! Credentials are refreshed five minutes before they expire, and the token file is reread each time. `AWS_CA_BUNDLE`
 //! also applies to the credential service. Requests for `container` and `instance` roles bypass any proxy.
@@ -22,13 +22,14 @@ use crate::variables::{EnvironmentVariables, URL_FORM, plain_url};
 pub(crate) struct RoleSettings<'a> {
     service: Url,
     route: ProxyMode,
-    /// The library's name for the address of the service.
+    /// The configuration key of `object_store` for the service's address.
     service_key: Key,
     config: Vec<(Key, &'a str)>,
 }
 
 impl<'a> RoleSettings<'a> {
-    /// `None` unless the operator has chosen a role. Platforms set the other variables unasked.
+    /// `None` unless the operator has chosen a role. The other variables aren't enough, because platforms set them
+    /// automatically.
     pub(crate) fn read(variables: &'a EnvironmentVariables) -> Result<Option<Self>, ObjectError> {
         let source = variables.choice(SOURCE, &["keys", "web-identity", "container", "instance"])?.unwrap_or("keys");
         let need = |name: &str| {
@@ -44,7 +45,7 @@ impl<'a> RoleSettings<'a> {
                 (STS, Key::StsEndpoint, ProxyMode::Proxied, config)
             }
             "container" => {
-                // The library takes a full URI only together with a file, and ECS has none.
+                // `object_store` accepts a full URI only together with a token file, and ECS has none.
                 let file = (Key::ContainerAuthorizationTokenFile, variables.get(CONTAINER_FILE).unwrap_or("/dev/null"));
                 (CONTAINER, Key::ContainerCredentialsFullUri, ProxyMode::Direct, vec![file])
             }
@@ -63,7 +64,7 @@ impl<'a> RoleSettings<'a> {
         // The path of a container's URI is a secret.
         let server = ServerInfo::new(self.service.origin().ascii_serialization());
         let base = self.service.as_str().trim_end_matches('/');
-        // The library's providers are private, so a client is built for the sake of its provider.
+        // The credential providers of `object_store` are private, so a client is built just to get its provider.
         let builder = AmazonS3Builder::new()
             .with_http_connector(Connection::new(&self.service, self.route, ca_bundle, server.clone())?)
             .with_config(self.service_key, self.service.as_str())
@@ -77,7 +78,7 @@ impl<'a> RoleSettings<'a> {
     }
 }
 
-/// The library's provider, whose failures would otherwise pass for answers of the bucket.
+/// Wraps the credential provider of `object_store`, whose failures would otherwise look like responses from the bucket.
 #[derive(Debug)]
 struct RoleKeys {
     inner: AwsCredentialProvider,

@@ -30,7 +30,7 @@ pub struct S3Settings {
 }
 
 impl S3Settings {
-    /// No settings, which is enough for a folder.
+    /// Empty settings, which are enough for a local directory.
     pub fn new() -> Self {
         Self::default()
     }
@@ -148,7 +148,7 @@ impl fmt::Debug for S3Settings {
     }
 }
 
-/// Complete settings. A client needs this type, so the library never falls back to its default addresses.
+/// Complete settings. A client needs this type, so `object_store` never falls back to its default addresses.
 pub(crate) struct ResolvedSettings<'a> {
     pub(crate) endpoint: Url,
     pub(crate) identity: CredentialSource<'a>,

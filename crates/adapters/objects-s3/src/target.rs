@@ -1,4 +1,4 @@
-//! The name of a store: a folder, or a prefix in a bucket.
+//! The location of a store: a local directory, or a prefix in a bucket.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -14,17 +14,17 @@ use crate::directory::DirectoryStore;
 use crate::failure::refused;
 use crate::settings::S3Settings;
 
-/// A folder, `file:///folder`, `s3://bucket` or `s3://bucket/prefix`.
+/// A directory path, `file:///directory`, `s3://bucket` or `s3://bucket/prefix`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target(ParsedStoreUrl);
 
 impl Target {
-    /// Opens the store without a request to a server. A folder needs no `settings`.
+    /// Opens the store without a request to a server. A local directory needs no `settings`.
     ///
     /// For a bucket, ring becomes the process's default provider of rustls, unless there is a default already.
     ///
     /// # Errors
-    /// The folder is missing, or the settings for a bucket are incomplete or malformed.
+    /// The directory is missing, or the settings for a bucket are incomplete or malformed.
     pub fn open(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         Ok(match &self.0 {
             ParsedStoreUrl::Directory(path) => Arc::new(DirectoryStore::open(path)?),
@@ -32,10 +32,10 @@ impl Target {
         })
     }
 
-    /// Like [`open`](Self::open), but first creates a missing folder, private to the user. Never creates a bucket.
+    /// Like [`open`](Self::open), but first creates a missing directory, private to the user. Never creates a bucket.
     ///
     /// # Errors
-    /// Also if the folder's parent is missing, as with a disk that isn't mounted.
+    /// Also if the directory's parent is missing, as with a disk that isn't mounted.
     pub fn create(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         if let ParsedStoreUrl::Directory(path) = &self.0 {
             DirectoryStore::create(path)?;

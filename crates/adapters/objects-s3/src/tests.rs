@@ -1,4 +1,4 @@
-//! Targets, settings, folders and messages. `cargo xtask s3` tests buckets against a real server.
+//! Targets, settings, local directories and messages. `cargo xtask s3` tests buckets against a real server.
 
 mod mock;
 mod mutated;

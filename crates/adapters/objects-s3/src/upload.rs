@@ -1,4 +1,4 @@
-//! A request with a body, which may take any time while its bytes move.
+//! Sends a request with a body, which may take any time as long as it makes progress.
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::short_body;
 
-/// The answer; `None` if the upload stood still for too long.
+/// Sends the request and returns the response, or `None` if the upload stalled for too long.
 pub(crate) async fn send(
     client: &Client,
     request: HttpRequest,
@@ -36,7 +36,7 @@ pub(crate) async fn send(
     while_moving(exchange, moved_at, pause_max).await
 }
 
-/// Notes when the connection takes a piece.
+/// Splits the body into chunks, and records the time whenever the connection takes one.
 pub(crate) fn pieces(bytes: Bytes, moved: watch::Sender<Instant>) -> impl Stream<Item = Bytes> {
     stream::iter((0..bytes.len()).step_by(PIECE_BYTES)).map(move |start| {
         moved.send_replace(Instant::now());
@@ -53,7 +53,7 @@ pub(crate) async fn while_moving<T>(
     let start = Instant::now();
     loop {
         let last = *moved_at.borrow();
-        // Buffers drain unseen, and a link that was slow so far needs longer for that.
+        // The draining of buffers can't be observed, and takes longer on a link that was slow so far.
         match timeout_at(last + pause_max + last.saturating_duration_since(start), &mut work).await {
             Ok(done) => return Some(done),
             Err(_) if *moved_at.borrow() == last => return None,
@@ -62,7 +62,7 @@ pub(crate) async fn while_moving<T>(
     }
 }
 
-/// The library repeats a put after an error of this kind.
+/// Converts the error to a kind after which `object_store` retries a put.
 fn failure(error: reqwest::Error) -> HttpError {
     HttpError::new(HttpErrorKind::Interrupted, error.without_url())
 }

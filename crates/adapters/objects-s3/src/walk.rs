@@ -1,4 +1,4 @@
-//! The files below a folder, which may also hold the files of others.
+//! Lists the files below a directory, which may also contain unrelated files.
 
 use std::fs::{self, DirEntry, ReadDir};
 use std::io::{self, ErrorKind};
@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use blockraft_objects::ObjectInfo;
 
-/// Follows links. Leaves out staging files, names that no key can have, links upwards, and forbidden subfolders.
+/// Follows symbolic links. Skips staging files, names that aren't valid keys, links to ancestors, and subdirectories
+/// that it has no permission to read.
 pub(crate) struct DirectoryWalk {
     open: Vec<OpenDirectory>,
 }
@@ -15,7 +16,7 @@ struct OpenDirectory {
     entries: ReadDir,
     /// The path without links.
     path: PathBuf,
-    /// What the keys in the folder begin with.
+    /// The common prefix of the keys in this directory.
     prefix: String,
 }
 
@@ -46,7 +47,8 @@ impl DirectoryWalk {
             let key = format!("{}{name}", level.prefix);
             match self.visit(&entry, key) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
-                // Such as `lost+found`. The listed folder itself must never seem emptier than it is.
+                // Skips a forbidden subdirectory such as `lost+found`. An error for the listed directory itself is
+                // never skipped, or it would seem emptier than it is.
                 Err(error)
                     if error.kind() == ErrorKind::PermissionDenied
                         && (self.open.len() > 1 || entry.path().is_dir()) => {}
@@ -75,7 +77,8 @@ impl DirectoryWalk {
     }
 }
 
-/// The final name of a staging file. The library writes to `name#1`, or a higher number, and renames the file at the end.
+/// The final name of a staging file. `object_store` writes to `name#1`, or a higher number, and renames the file at the
+/// end.
 pub(crate) fn staged_name(file: &str) -> Option<&str> {
     let (name, number) = file.split_once('#')?;
     (!number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())).then_some(name)

@@ -11,7 +11,8 @@
 //!
 //! A page and its checksum are separate writes. That is safe, because redb never overwrites a page of the last durable
 //! commit, and a two-phase commit syncs its pages before the header refers to them. Only the header, in page 0, is
-//! overwritten. Its checksum therefore follows it in the same sector, and [`FORMAT`] takes the place in the first group.
+//! overwritten. Its checksum therefore follows it in the same sector, and [`FORMAT`] takes that checksum's slot in the
+//! first group.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{io, iter};

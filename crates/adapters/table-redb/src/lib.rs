@@ -2,7 +2,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. It implements the `Table` trait of `blockraft-table`.
+//! The crate implements the `Table` trait of `blockraft-table`.
 //!
 //! # Example
 //!

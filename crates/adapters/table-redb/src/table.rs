@@ -121,7 +121,8 @@ impl Table for RedbTable {
         Some(space)
     }
 
-    /// Writes wait, since they couldn't reuse any page during the walk. Damage is left to the read that needs the page.
+    /// Writes wait during the count, since they couldn't reuse any page meanwhile. Damage is ignored here, and reported
+    /// by the read that needs the page.
     fn count_reusable_space(&self) {
         let _no_commit = self.state.lock();
         if !self.usage.lock().is_count_due() {

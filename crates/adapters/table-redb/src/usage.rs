@@ -1,4 +1,4 @@
-//! Tracks how much of the table's file is in use, since redb tells that only by walking the whole tree.
+//! Tracks how much of the table's file is in use, since redb reports that only by walking the whole tree.
 
 use std::time::Instant;
 
@@ -6,7 +6,7 @@ use blockraft_table::Change;
 
 #[derive(Default)]
 pub(crate) struct SpaceUsage {
-    /// An upper bound of the tree's size; `None` before the first count.
+    /// An upper bound on the tree's size; `None` before the first count.
     tree_bytes_max: Option<u64>,
     is_exact: bool,
     next_count: Option<Instant>,
@@ -34,7 +34,7 @@ impl SpaceUsage {
             Self { tree_bytes_max: Some(tree_bytes), is_exact: true, next_count: Some(began + 10 * began.elapsed()) };
     }
 
-    /// For a file that takes `allocated` bytes of its volume.
+    /// The reusable bytes of a file that takes `allocated` bytes on its volume.
     pub(crate) fn reusable_bytes(&self, allocated: u64) -> u64 {
         // The checksums, and redb's own tables.
         let overhead = allocated / 256 + (1 << 20);

@@ -20,7 +20,8 @@ impl BloomFilter {
         Self { words, keys: AtomicUsize::new(0), hasher: RandomState::default() }
     }
 
-    /// For one thread at a time. Without atomic updates, the cache misses of successive insertions overlap.
+    /// Must be called by one thread at a time. It avoids atomic read-modify-write operations, so that the cache misses
+    /// of successive insertions overlap.
     pub(crate) fn insert(&self, key: &[u8]) {
         let (word, bits) = self.locate(key);
         let before = word.load(Ordering::Relaxed);
@@ -40,7 +41,7 @@ impl BloomFilter {
         size_of_val(&*self.words)
     }
 
-    /// Whether the filter has a key per byte. Up to then, it rules out more than 95 % of the other keys.
+    /// Whether the filter holds one key per byte of its size. Until then, it rules out more than 95 % of absent keys.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes() <= self.keys.load(Ordering::Relaxed)
     }

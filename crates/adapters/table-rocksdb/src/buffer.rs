@@ -10,7 +10,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use parking_lot::Mutex;
 
-/// Changes in the order of their arrival. A *version* of the buffer is a number of its first changes.
+/// Changes in the order of their arrival. *Version* n of the buffer consists of its first n changes.
 #[derive(Default)]
 pub(crate) struct WriteBuffer {
     /// The key and then the value of each record.
@@ -46,12 +46,12 @@ struct BufferRecord {
 struct SortedKeys {
     keys: BTreeSet<Box<[u8]>>,
     records: usize,
-    /// The scans that did without these keys.
+    /// The number of scans that ran without the sorted keys.
     unordered_scans: usize,
 }
 
 impl WriteBuffer {
-    /// An empty buffer with room for somewhat more changes than `self` has.
+    /// An empty buffer with capacity for somewhat more changes than `self` has.
     pub(crate) fn successor(&self) -> Self {
         Self {
             bytes: Vec::with_capacity(self.bytes.len() / 4 * 5),
@@ -122,7 +122,7 @@ impl WriteBuffer {
     /// The first changes of `version` in `range`, by key, up to the `sets_max`th change that sets a value. The range's
     /// end must not be before its first key.
     ///
-    /// `None` if the call has only ordered some more keys. The caller releases its lock, and calls again.
+    /// `None` if the call has only sorted some more keys. The caller releases its lock, and calls again.
     pub(crate) fn scan(&self, version: usize, range: KeyRange<'_>, sets_max: usize) -> Option<Vec<BufferedChange>> {
         let mut ordered = self.ordered.lock();
         if ordered.unordered_scans < UNORDERED_SCANS_MAX {
@@ -186,7 +186,7 @@ impl BufferRecord {
     }
 }
 
-/// The first bytes of a key, which decide most comparisons without a look at the key.
+/// The first bytes of a key, which decide most comparisons without reading the whole key.
 fn head(key: &[u8]) -> u128 {
     let mut head = [0; 16];
     head.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
@@ -201,9 +201,9 @@ fn key_and_value(change: &Change) -> Option<(&[u8], BufferedValue<'_>)> {
     }
 }
 
-/// The first scans of a buffer filter all records, which is far cheaper than ordering the keys. The limit exceeds
-/// the routine scans that a busy node makes within the life of a buffer.
+/// The first scans of a buffer filter all records, which is far cheaper than sorting the keys. The limit exceeds the
+/// routine scans that a busy node makes within the life of a buffer.
 pub(crate) const UNORDERED_SCANS_MAX: usize = 64;
 
-/// Limits how long a scan holds up writers while it orders keys.
+/// Limits how long a scan holds up writers while it sorts keys.
 const ORDERED_AT_ONCE: usize = 512;

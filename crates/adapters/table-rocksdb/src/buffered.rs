@@ -62,9 +62,9 @@ impl BufferedTable {
     /// a full buffer takes up to about three times these bytes. There are two buffers, and an open view may keep two
     /// earlier ones.
     ///
-    /// After many writes, a Bloom filter answers most look-ups of absent keys. The filter takes one to two bytes per key of
-    /// the table, and between 4 and 128 times `bytes_max`. A larger table has no filter. The earlier filter stays while its
-    /// successor is built, and for open views.
+    /// After many writes, a Bloom filter serves most lookups of absent keys. The filter takes one to two bytes per key
+    /// of the table, and between 4 and 128 times `bytes_max`. A larger table has no filter. The earlier filter stays
+    /// while its successor is built, and for open views.
     #[must_use]
     pub fn new(table: RocksTable, bytes_max: usize) -> Self {
         let bytes = bytes_max.min(BYTES_MAX);

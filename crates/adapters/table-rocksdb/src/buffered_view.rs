@@ -35,7 +35,7 @@ impl View for BufferedView<'_> {
 
     fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
         let buffer = self.buffer.read();
-        // New blocks are in no buffer, and need none of the lists below.
+        // Fast path: the keys of new blocks are usually not in the buffer, and then the lists below aren't needed.
         if !keys.iter().any(|key| buffer.copy(self.version, key).is_some()) {
             drop(buffer);
             return self.below.get_many(keys);

@@ -1,4 +1,4 @@
-//! Tells damage of a database from errors that pass.
+//! Distinguishes database corruption from transient errors.
 
 use std::fs::{self, File};
 use std::io;
@@ -9,7 +9,7 @@ use blockraft_platform::Errno;
 use blockraft_table::table::{Cause, ReadError};
 use rocksdb::ErrorKind;
 
-/// Whether a database was found damaged. A file beside its folder keeps the finding for the next process.
+/// Whether a database was found damaged. A marker file next to its directory records that for the next process.
 #[derive(Debug)]
 pub struct DatabaseHealth {
     path: PathBuf,
@@ -17,7 +17,7 @@ pub struct DatabaseHealth {
 }
 
 impl DatabaseHealth {
-    /// The health of the database in the folder `path`, with the finding of an earlier process.
+    /// The health of the database in the directory `path`, including damage that an earlier process recorded.
     #[must_use]
     pub fn of(path: &Path) -> Self {
         // A directory that can't be read is no evidence of damage, and opening the database reports it.
@@ -25,7 +25,7 @@ impl DatabaseHealth {
         Self { path: path.to_owned(), is_damaged: is_marked.into() }
     }
 
-    /// The folder of the database.
+    /// The directory of the database.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -37,8 +37,8 @@ impl DatabaseHealth {
         self.is_damaged.load(Ordering::Acquire)
     }
 
-    /// Runs `read`, and repeats it after an error of the device. The error is damage only if it stays while the disk
-    /// works otherwise: during an outage of the whole disk, a rebuild would take sound data for lost.
+    /// Runs `read`, and retries it after a device error. The error counts as damage only if it persists while the disk
+    /// works otherwise: during an outage of the whole disk, a rebuild would treat intact data as lost.
     ///
     /// # Errors
     /// The last error of `read`.
@@ -70,13 +70,13 @@ impl DatabaseHealth {
         }
     }
 
-    /// The file that keeps the finding.
+    /// The marker file that records the damage.
     #[must_use]
     pub fn marker(&self) -> PathBuf {
         self.path.with_extension(MARKER)
     }
 
-    /// Forgets the finding, as after a replacement of the database.
+    /// Clears the record of damage, for example after the database was replaced.
     ///
     /// # Errors
     /// The marker can't be removed.
@@ -98,11 +98,11 @@ impl DatabaseHealth {
     fn does_disk_work(&self) -> bool {
         let works = |probe: PathBuf| {
             let synced = File::create(&probe).and_then(|file| file.sync_all());
-            // A file that stays is empty, and serves the next probe.
+            // If the removal fails, the next probe reuses the empty file.
             let _ = fs::remove_file(probe);
             synced.is_ok()
         };
-        // The folder may be a disk of its own.
+        // The directory may be the mount point of another disk, so both it and its parent are probed.
         works(self.path.with_extension("probe"))
             && (matches!(self.path.try_exists(), Ok(false)) || works(self.path.join("probe")))
     }

@@ -1,10 +1,10 @@
-//! A filter of all keys of a table, which answers most look-ups of absent keys without RocksDB.
+//! A filter of all keys of a table, which serves most lookups of absent keys without RocksDB.
 //!
-//! Every new block is such a look-up, and RocksDB would ask a filter for each memtable and level.
+//! Every new block causes such a lookup, and RocksDB would check one filter for each memtable and level.
 //!
 //! The filter exists only in memory, and only for a table with many writes. Each write adds its own keys, and scans
 //! some of the table's earlier keys. Reads use the filter once that scan has reached the end. Removed keys stay in the
-//! filter, so a full filter gets a successor with room for twice the table's keys, and serves until the next scan
+//! filter, so a full filter gets a successor with capacity for twice the table's keys, and serves until the next scan
 //! has ended. A table with too many keys for the largest filter has none.
 
 use core::ops::RangeInclusive;
@@ -25,20 +25,20 @@ pub(crate) struct KeyFilter {
 }
 
 enum FilterState {
-    /// A scan begins after so many further keys are written.
+    /// A scan begins once this many more keys have been written.
     Waiting(usize),
     /// The filter has the keys before `next`, and all keys written since the scan began.
     Scanning { bloom: Arc<BloomFilter>, next: Vec<u8> },
-    /// The complete filter has room.
+    /// The complete filter has spare capacity.
     Complete,
 }
 
 /// How a part of a scan ended.
 pub(crate) enum ScanOutcome {
-    /// Before this key.
+    /// The scan stopped before this key.
     Until(Vec<u8>),
     All,
-    /// At damage, or at a long run of removed keys.
+    /// The scan hit damage, or a long run of removed keys.
     Failed,
 }
 
@@ -65,8 +65,8 @@ impl KeyFilter {
         (snapshot(), complete.clone())
     }
 
-    /// Runs `write`, which sets `keys`. Then `scan` may have to insert a number of keys, from a first key on.
-    /// `estimate` tells about how many keys the table has.
+    /// Runs `write`, which sets `keys`. It may then call `scan` to insert a given number of existing keys, starting at
+    /// a given key. `estimate` returns the approximate number of keys in the table.
     pub(crate) fn write<'a, T>(
         &self,
         keys: impl Iterator<Item = &'a [u8]>,
@@ -108,7 +108,7 @@ impl KeyFilter {
         written
     }
 
-    /// Begins a scan into a filter for twice so many keys.
+    /// Begins a scan into a new filter with capacity for twice `keys`.
     fn scan_for(&self, keys: usize) -> FilterState {
         let bytes = keys.saturating_mul(2).max(*self.bytes.start()).min(*self.bytes.end());
         FilterState::Scanning { bloom: Arc::new(BloomFilter::new(bytes)), next: Vec::new() }
@@ -121,7 +121,8 @@ const BYTES_PER_FIRST_KEY: usize = 1_024;
 /// Keys that are scanned for each written key.
 const SCANNED_PER_KEY: usize = 4;
 
-/// After a scan has found too many keys, the next one waits for so many times the keys of a full filter.
+/// After a scan has found too many keys, the next scan waits until this many keys per byte of the filter have been
+/// written.
 const RETRY_KEYS_PER_BYTE: usize = 8;
 
 #[cfg(test)]

@@ -9,8 +9,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2, an implementation of [`blockraft_table::Table`]. The catalog and the segment store's index use this table,
-//! in separate directories with their own rules about other files.
+//! The crate implements [`blockraft_table::Table`]. The catalog and the segment store's index use this table, in
+//! separate directories with their own rules about other files.
 //!
 //! # Example
 //!

@@ -7,8 +7,8 @@ use rocksdb::{BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, 
 pub struct Options {
     /// Bytes per memtable. A table has two memtables: one is filled while the other is written out.
     pub memtable_bytes: usize,
-    /// Bytes of the read cache. The cache also holds the filters for absent keys, 1.25 bytes per key; filters without
-    /// room in the cache are read on demand, in pieces of 4 KiB.
+    /// Bytes of the read cache. The cache also holds the filters for absent keys, 1.25 bytes per key; filters that
+    /// don't fit in the cache are read on demand, in pieces of 4 KiB.
     pub cache_bytes: usize,
     /// The maximum number of open files; RocksDB uses at least 20. If the database has more files (of 64 MiB each),
     /// reads reopen files repeatedly.
@@ -58,7 +58,7 @@ impl Options {
         rocksdb.set_paranoid_checks(true);
         rocksdb.set_write_buffer_size(self.memtable_bytes);
         rocksdb.set_max_write_buffer_number(2);
-        // Most puts look up an absent key, and a memtable without a filter would need a walk from node to node.
+        // Most puts look up an absent key, and a memtable without a filter would have to search its skip list.
         rocksdb.set_memtable_prefix_bloom_ratio(0.02);
         rocksdb.set_memtable_whole_key_filtering(true);
         // Values are short and mostly digests: nothing to compress.
@@ -113,7 +113,7 @@ const CACHE_SHARDS_MAX: usize = 64;
 /// 30 days.
 const FILE_SECONDS_MAX: u64 = 30 * 24 * 60 * 60;
 
-/// The size at which RocksDB begins a new text log. Two are kept.
+/// The size at which RocksDB starts a new info log file. Two files are kept.
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
 
 /// A compaction writes its output before it removes its input, and on a full disk has only the block store's reserve.

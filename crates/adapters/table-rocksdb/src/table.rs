@@ -187,7 +187,7 @@ impl Table for RocksTable {
         self.write_batch(rocksdb, keys)
     }
 
-    /// Writes out and syncs the memtable.
+    /// Reports the size and free space of the database's volume.
     fn space(&self) -> Option<TableSpace> {
         let volume =
             blockraft_platform::VolumeSpace::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
@@ -268,9 +268,9 @@ fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<u8, KEY_BYTES> {
     prefixed
 }
 
-/// Later writes wait for the filter's scan, which has to step over removed keys until RocksDB has compacted them. This
-/// limit is for the removed keys in a row, and for those that one write skips. With a time limit, a busy machine
-/// would add keys faster than it scans them.
+/// The most removed keys that the filter's scan skips, both in a row and during one write. The scan has to step over
+/// removed keys until RocksDB has compacted them, and later writes wait for it. The limit isn't a time, or a busy
+/// machine would add keys faster than it scans them.
 pub(crate) const SKIPPED_KEYS_MAX: u64 = 65_536;
 
 /// Keys up to this length need no allocation.

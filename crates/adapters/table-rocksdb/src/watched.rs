@@ -7,7 +7,7 @@ use blockraft_table::{KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
 
 use crate::health::DatabaseHealth;
 
-/// A table in RocksDB whose failures are judged by a [`DatabaseHealth`].
+/// A RocksDB table that reports its failures to a [`DatabaseHealth`], which decides whether they are damage.
 #[derive(Debug)]
 pub struct WatchedTable<T> {
     table: T,

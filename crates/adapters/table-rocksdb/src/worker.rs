@@ -5,7 +5,7 @@ use std::thread::{Builder, JoinHandle};
 
 use blockraft_table::table::WriteError;
 
-/// The thread `table-write`, which ends with this value.
+/// The thread `table-write`, which exits when this value is dropped.
 ///
 /// One thread serves all runs: an allocator keeps freed memory per thread, so changing threads would each keep the
 /// memory of a memtable.
@@ -33,7 +33,7 @@ impl WriterThread {
     /// Begins a run. The caller has [waited](Self::wait) for the previous run.
     pub(crate) fn run(&mut self) {
         self.is_running = true;
-        // If the thread is gone, the wait for the result says so.
+        // If the thread has exited, waiting for the result reports that.
         let _ = self.requests.send(());
     }
 

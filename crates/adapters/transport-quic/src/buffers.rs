@@ -22,7 +22,7 @@ struct IdleBuffers {
 }
 
 impl PooledBuffer {
-    /// An empty buffer with room for so many bytes.
+    /// An empty buffer with capacity for `length` bytes.
     pub(crate) fn for_bytes(length: usize) -> Self {
         let reused = if length < REUSED_BYTES_MIN { None } else { IDLE.lock().take(length) };
         Self { bytes: reused.unwrap_or_else(|| Vec::with_capacity(length)) }
@@ -61,7 +61,7 @@ impl Drop for PooledBuffer {
 }
 
 impl IdleBuffers {
-    /// The smallest idle buffer with room for `length` bytes, and at most a quarter more.
+    /// The smallest idle buffer whose capacity is at least `length`, and at most a quarter more.
     fn take(&mut self, length: usize) -> Option<Vec<u8>> {
         let (&capacity, buffers) = self.by_capacity.range_mut(length..=length + length / 4).next()?;
         let buffer = buffers.pop();
@@ -84,7 +84,7 @@ impl IdleBuffers {
 
 static IDLE: Mutex<IdleBuffers> = Mutex::new(IdleBuffers { by_capacity: BTreeMap::new(), capacity: 0 });
 
-/// The smallest reused buffer in bytes: below, the allocator has memory ready.
+/// Smaller buffers aren't reused, because the allocator has memory ready for them.
 const REUSED_BYTES_MIN: usize = 64 << 10;
 
 /// Limit of the bytes of idle buffers in the whole process.

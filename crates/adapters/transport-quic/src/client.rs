@@ -1,4 +1,4 @@
-//! Requests and answers between clients and nodes: one stream per request, with a separate protocol and certificates.
+//! Requests and responses between clients and nodes: one stream per request, with a separate protocol and certificates.
 
 mod body_queue;
 pub mod connection;

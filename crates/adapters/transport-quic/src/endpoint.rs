@@ -1,4 +1,4 @@
-//! quinn, configured: windows, timeouts, datagram size, keys.
+//! The configuration of quinn: flow control windows, timeouts, datagram size and keys.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::provider::hmac;
 use crate::socket::{self, PortReleased, SharedSocket};
 
-/// The key by which a restarted node tells peers about dead connections.
+/// The key for QUIC's stateless resets, with which a restarted node tells peers that their old connections are dead.
 ///
 /// The node has to restart on the same address. The key consists of 64 random bytes, drawn once and kept with the
 /// node's other secrets.
@@ -68,8 +68,8 @@ pub(crate) fn endpoint(
     // quinn's default has a random key. A restarted node must compute the same tokens, so the algorithm is fixed too.
     let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, &reset_key.0);
     let mut config = EndpointConfig::new(Arc::new(hmac_key));
-    // Connection ids carry a keyed checksum. With another key, a restarted node would take the ids of old connections
-    // for noise and never answer with a reset.
+    // Connection ids carry a keyed checksum. With another key, a restarted node would ignore the ids of old connections
+    // as noise, and never respond with a reset.
     let [a, b, c, d, e, f, g, h, ..] = reset_key.0;
     let id_key = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
@@ -79,8 +79,8 @@ pub(crate) fn endpoint(
     Ok((endpoint, released))
 }
 
-/// Moves a closed endpoint to a spare port. QUIC keeps closed connections for three timeouts, which are seconds after an
-/// unanswered handshake.
+/// Moves a closed endpoint to a spare port, to free its own. QUIC keeps closed connections for three timeouts, which
+/// takes seconds after a handshake that got no response.
 pub(crate) fn leave_port(endpoint: &Endpoint) {
     // quinn also keeps the previous socket.
     for _ in 0..2 {
@@ -153,9 +153,9 @@ fn window(purpose: ConnectionPurpose) -> VarInt {
     })
 }
 
-/// Credit of each stream. The purpose of an accepted connection is known only after its start, when quinn can no longer
-/// change the credit per stream. So every accepted connection starts with the credit for a control connection, whose
-/// only stream needs all of it. The window of the connection bounds the rest.
+/// The flow control window of each stream. The purpose of an accepted connection is known only after its start, when
+/// quinn can no longer change the per-stream window. So every accepted connection starts with the window for a control
+/// connection, whose only stream needs all of it. The connection's own window limits the total.
 fn stream_window(purpose: ConnectionPurpose) -> VarInt {
     VarInt::from_u32(match purpose {
         ConnectionPurpose::Unknown | ConnectionPurpose::Control => CONTROL_WINDOW_BYTES,

@@ -10,7 +10,8 @@ use thiserror::Error;
 
 use crate::buffers::PooledBuffer;
 
-/// The lengths before a transfer, request or answer: one length byte, the preamble in postcard, then header and body.
+/// The lengths that precede a transfer, request or response. On the wire: one length byte, the preamble in postcard
+/// encoding, then the header and body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Preamble {
     pub(crate) header_bytes: u32,

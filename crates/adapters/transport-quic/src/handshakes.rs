@@ -1,8 +1,8 @@
-//! Admission of handshakes: a limit in total, a limit per address, and places reserved for members.
+//! Admission of handshakes: a total limit, a limit per address, and slots reserved for members.
 //!
-//! A handshake costs memory and a signature while only the address of the other end is known. So a proven address gets
-//! at most its share. Members find a place however many strangers dial: a member dials from the address at which it is
-//! dialled, and is recognised by it.
+//! A handshake costs memory and a signature while only the address of the other end is known. So a validated address
+//! gets at most its share. Members get a slot however many unknown peers dial: a member dials from its listening
+//! address, and is recognised by it.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -30,11 +30,11 @@ struct HandshakeCounts {
 /// The decision about an incoming connection.
 #[derive(Debug)]
 pub(crate) enum HandshakeAdmission {
-    /// Shake hands.
+    /// Begin the handshake.
     Begin(HandshakePermit),
-    /// Let the dialler prove its address first, at no cost to the node.
+    /// Send a QUIC retry, so that the dialler validates its address first, at no cost to the node.
     Prove,
-    /// No place is free.
+    /// No handshake slot is free.
     Refuse,
 }
 
@@ -45,11 +45,11 @@ pub(crate) enum AddressValidation {
     Proven,
 }
 
-/// The place of one handshake, given back when dropped.
+/// The slot of one handshake, released when dropped.
 #[derive(Debug)]
 pub(crate) struct HandshakePermit {
     state: Arc<Mutex<HandshakeCounts>>,
-    /// The address whose share is used. `None` for a claimed address, which may belong to another host.
+    /// The address whose share is used. `None` for an unvalidated address, which may belong to another host.
     address: Option<IpAddr>,
 }
 

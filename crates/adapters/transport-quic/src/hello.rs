@@ -1,7 +1,7 @@
-//! The first message on each connection between nodes: identity, current start and supported versions.
+//! The first message on each connection between nodes: identity, boot nonce and supported versions.
 //!
-//! A version byte, then postcard. A Hello is decoded before the sender is trusted, so decoding is total: any bytes give
-//! a Hello or an error, without allocation, and trailing bytes are an error.
+//! A version byte, then postcard. A Hello is decoded before the sender is trusted, so decoding never panics: any bytes
+//! give a Hello or an error, without allocation, and trailing bytes are an error.
 
 use core::ops::RangeInclusive;
 
@@ -18,9 +18,9 @@ pub struct Hello {
     pub cluster: ClusterId,
     /// The sender.
     pub node: NodeId,
-    /// The sender's data directory.
+    /// Identifies the sender's data directory.
     pub incarnation: Incarnation,
-    /// The current start of the sender's process.
+    /// Identifies the current run of the sender's process.
     pub boot: BootNonce,
     /// The lane of the connection.
     pub lane: Lane,
@@ -38,7 +38,7 @@ pub enum Lane {
     /// Frames, on a single stream.
     Control,
     /// Transfers, on a stream per transfer. The lane has its own connection, because unread streams use up a
-    /// connection's credit whatever their priority.
+    /// connection's flow control window whatever their priority.
     Bulk,
 }
 

@@ -14,7 +14,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2. It implements the traits of `blockraft-transport`. Besides quinn's tasks, it runs one accept task and one
+//! The crate implements the traits of `blockraft-transport`. Besides quinn's tasks, it runs one accept task and one
 //! task for each handshake, peer to dial, connected peer, and incoming transfer or request. Closing or dropping the
 //! transport stops them all.
 //!

@@ -1,19 +1,19 @@
-//! All bounds of the transport, with defaults and the effect of reaching a bound.
+//! All limits of the transport, with their defaults and what happens when each is reached.
 
 use core::time::Duration;
 
 use blockraft_transport::connections::ConnectionLimits;
 
-/// Bounds of a transport; nodes run with [`QuicLimits::default`].
+/// The limits of a transport; nodes run with [`QuicLimits::default`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuicLimits {
-    /// Queues and credit per peer: frames beyond are dropped, transfers beyond wait.
+    /// The queue sizes and in-flight limit per peer. Beyond them, frames are dropped and transfers wait.
     pub connections: ConnectionLimits,
     /// Received bytes of a peer's transfers, until the consumer takes them; 16 MiB by default.
     ///
     /// Later transfers wait for `bulk_timeout` and are then refused.
     pub bulk_unread_bytes_max: u32,
-    /// How long a transfer waits for room at the receiver; 1 s by default.
+    /// How long a transfer waits for capacity at the receiver; 1 s by default.
     pub bulk_timeout: Duration,
     /// How long a transfer may make no progress before it is stopped; 30 s by default.
     pub bulk_transfer_time_max: Duration,
@@ -23,15 +23,15 @@ pub struct QuicLimits {
     pub handshake_time_max: Duration,
     /// Simultaneous handshakes; 256 by default.
     ///
-    /// Further handshakes are refused. Beyond a quarter of the limit, a new address must prove itself first.
+    /// Further handshakes are refused. Beyond a quarter of the limit, a new address must be validated first.
     pub handshakes_max: usize,
     /// Simultaneous handshakes per address; 64 by default.
     pub handshakes_per_address_max: usize,
     /// Handshakes reserved for members, out of all handshakes; 64 by default.
     ///
-    /// A member dials from the address at which it is dialled.
+    /// A member is recognised because it dials from its listening address.
     pub handshakes_of_members: usize,
-    /// Silence until a connection counts as dead; 10 s by default.
+    /// How long a connection may be silent before it counts as dead; 10 s by default.
     pub idle_time_max: Duration,
     /// How often a silent connection is kept alive; 2 s by default.
     pub keep_alive_interval: Duration,
@@ -43,18 +43,18 @@ pub struct QuicLimits {
     pub client_connections_max: usize,
     /// Simultaneous client connections per address; 64 by default.
     pub client_connections_per_address_max: usize,
-    /// Bytes of client requests in memory, from reception to answer; 64 MiB by default.
+    /// Bytes of client requests in memory, from their arrival until the response; 64 MiB by default.
     ///
     /// A client may use at most half of the limit, and later requests wait unread. While requests wait, a client that
     /// sends less than 16 KiB in a second has its requests refused as busy.
     pub client_request_bytes_max: u32,
-    /// How long a request may make no progress, or wait for room, before it is refused as busy; 60 s by default.
+    /// How long a request may make no progress, or wait for memory, before it is refused as busy; 60 s by default.
     ///
-    /// With progress, a request may take as long as the line needs.
+    /// With progress, a request may take as long as the link needs.
     pub client_request_time_max: Duration,
-    /// How long a client may take to read 256 KiB of an answer; 60 s by default.
+    /// How long a client may take to read 256 KiB of a response; 60 s by default.
     ///
-    /// The whole answer gets the same time, plus a second for each 32 KiB.
+    /// The whole response gets the same time, plus a second for each 32 KiB.
     pub client_response_time_max: Duration,
     /// UDP receive and send buffer in bytes, as requested from the kernel; 4 MiB by default.
     pub socket_buffer_bytes: usize,
@@ -87,25 +87,27 @@ impl Default for QuicLimits {
 /// Simultaneous transfers from a peer, and simultaneous requests on a client connection.
 pub const STREAMS_MAX: u32 = 64;
 
-/// Credit in bytes of a stream on the bulk lane, at the dialling end.
+/// The flow control window of a stream on the bulk lane in bytes, at the dialling end.
 ///
-/// At the other end a stream may use as much as a control connection, within the credit of its own connection.
+/// At the other end, a stream's window is as large as that of a control connection, but the window of its own
+/// connection still applies.
 pub const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 
-/// Credit of a control connection in bytes: two of the largest frames.
+/// The flow control window of a control connection in bytes: two of the largest frames.
 ///
-/// The connection's only stream may use all of it. On a long line, the credit is the volume replicated per round trip.
+/// The connection's only stream may use all of it. On a high-latency link, this is the amount replicated per round
+/// trip.
 pub const CONTROL_WINDOW_BYTES: u32 = 9 << 20;
 
-/// Credit of a bulk connection in bytes: twice the bytes in flight from a peer with default limits.
+/// The flow control window of a bulk connection in bytes: twice the bytes in flight from a peer with default limits.
 ///
-/// So transfers that wait for room can't starve admitted transfers.
+/// So transfers that wait for capacity can't starve admitted transfers.
 pub const BULK_WINDOW_BYTES: u32 = 16 << 20;
 
-/// Credit of an answer in bytes: a block of 2 MiB leaves its node at once, however long the line.
+/// The flow control window of a response in bytes. A node can send a block of 2 MiB at once, whatever the latency.
 pub const CLIENT_STREAM_WINDOW_BYTES: u32 = 3 << 20;
 
-/// Credit of a client's connection in bytes.
+/// The flow control window of a client's connection in bytes.
 pub const CLIENT_WINDOW_BYTES: u32 = 4 << 20;
 
 /// Bytes sent and not acknowledged, per connection.

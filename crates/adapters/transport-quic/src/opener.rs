@@ -102,7 +102,8 @@ impl Quic {
             node,
             incarnation,
             boot,
-            // With one key for all, a stranger could get from one member the token that ends another's connection.
+            // If all members had the same key, an unknown peer could get from one member the token that resets another
+            // member's connection.
             reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
             // Every release offers only this version here. `RaftNode` exchanges its own over the connection.
             wire_versions: 1..=1,
@@ -131,7 +132,7 @@ impl fmt::Debug for Quic {
     }
 }
 
-/// The message, since a `main` that returns the error prints this form.
+/// Prints the message, because a `main` that returns the error prints its `Debug` form.
 impl fmt::Debug for ShortSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -5,7 +5,7 @@ pub use blockraft_transport::policy::{AdmitAll, IdentityPolicy, IdentityRefusal}
 use crate::refusal::Refusal;
 
 impl Refusal {
-    /// The policy's judgement behind a close, if any.
+    /// The identity policy's reason for this refusal, if the policy caused it.
     pub(crate) const fn identity(self) -> Option<IdentityRefusal> {
         match self {
             Self::OtherIncarnation => Some(IdentityRefusal::OtherIncarnation),

@@ -8,7 +8,7 @@ use blockraft_transport::connections::OpenError;
 use parking_lot::Mutex;
 use quinn::{ApplicationClose, ConnectionError, TransportErrorCode, VarInt};
 
-/// The reason of a close.
+/// The reason why a connection was closed.
 ///
 /// The numbers are part of the protocol and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +20,7 @@ pub enum Refusal {
     WrongRole,
     /// The Hello can't be decoded, is too large, or didn't come in time.
     MalformedHello,
-    /// The Hello tells another cluster, node or incarnation than the certificate.
+    /// The Hello names another cluster, node or incarnation than the certificate.
     HelloDisagrees,
     /// The two sides have no version in common.
     NoCommonVersion,
@@ -30,13 +30,13 @@ pub enum Refusal {
     OtherIncarnation,
     /// The node id is known as removed.
     Removed,
-    /// The node's own id.
+    /// The peer claims this node's own id.
     Identity,
-    /// Both ends dialled at once, and the other connection stays. Not a fault.
+    /// Both ends dialled at once, and the other connection stays. This is not an error.
     Settled,
-    /// Another connection of the same node took over. Not a fault.
+    /// Another connection of the same node took over. This is not an error.
     Replaced,
-    /// The node stops, or gives up a dial. Not a fault.
+    /// The node stops, or gives up a dial. This is not an error.
     Closing,
     /// More connections than the limits allow.
     TooMany,
@@ -44,7 +44,7 @@ pub enum Refusal {
     ProtocolViolation,
     /// Another process takes part as the same node.
     Superseded,
-    /// The key was reported as lost: only a certificate with a new key is accepted.
+    /// The key was revoked: only a certificate with a new key is accepted.
     LostKey,
     /// The other end speaks only versions that are older than ours.
     ///
@@ -99,7 +99,7 @@ impl Refusal {
         Self::TABLE.iter().find(|row| u64::from(row.1) == code).map(|row| row.0)
     }
 
-    /// Whether either end is at fault.
+    /// Whether the refusal indicates an error at either end, rather than a normal close.
     #[must_use]
     pub const fn is_fault(self) -> bool {
         !matches!(self, Self::Settled | Self::Replaced | Self::Closing)
@@ -129,7 +129,7 @@ impl Refusal {
         }
     }
 
-    /// Why a connection ended before it was established. An end that lost patience, or got an answer elsewhere, closes
+    /// Why a connection ended before it was established. An end that timed out, or connected by another path, closes
     /// the connection without a TLS reason: QUIC hides all other reasons until the handshake is over.
     pub(crate) fn of_handshake(error: &ConnectionError) -> Self {
         match error {
@@ -140,8 +140,8 @@ impl Refusal {
         }
     }
 
-    /// Why the Hellos of a connection weren't exchanged, or its other lane didn't come. A dialler that was answered elsewhere
-    /// closes one lane with a reason, and drops the other.
+    /// Why the Hellos of a connection weren't exchanged, or its other lane didn't arrive. A dialler that has connected
+    /// by another path closes one lane with a reason, and drops the other.
     pub(crate) fn of_greeting(close: Option<ConnectionError>) -> Self {
         match close {
             Some(ConnectionError::ApplicationClosed(close)) if close.error_code == DROPPED => Self::Closing,

@@ -1,4 +1,4 @@
-//! Keys that a node refuses although their certificates are good: somebody else may hold a copy.
+//! Revoked keys, which a node refuses although their certificates are valid, because somebody else may hold a copy.
 
 use core::fmt;
 use core::str::FromStr;

@@ -1,4 +1,4 @@
-//! Tasks with a common owner and end.
+//! A set of tasks that are all stopped together.
 
 use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinSet};

@@ -54,11 +54,11 @@ pub struct QuicConfig {
     pub cluster: ClusterId,
     /// The node's id.
     pub node: NodeId,
-    /// The node's data directory.
+    /// Identifies the node's data directory.
     pub incarnation: Incarnation,
-    /// The current start of the process, drawn at random.
+    /// A random number that identifies the current run of the process.
     pub boot: BootNonce,
-    /// The key that outlives restarts.
+    /// The key for stateless resets, which must stay the same across restarts.
     pub reset_key: ResetKey,
     /// The node's versions of the messages above the transport.
     ///
@@ -66,7 +66,7 @@ pub struct QuicConfig {
     pub wire_versions: RangeInclusive<u16>,
     /// Decides which peers to refuse although the certificate is good.
     pub policy: Arc<dyn IdentityPolicy>,
-    /// Bounds.
+    /// The transport's limits.
     pub limits: QuicLimits,
 }
 
@@ -87,7 +87,7 @@ pub enum BindError {
     Listen {
         /// The address.
         listen: SocketAddr,
-        /// Why not.
+        /// The cause.
         source: std::io::Error,
     },
     /// The TLS provider lacks the cipher suite for the start of QUIC connections.
@@ -108,8 +108,8 @@ pub struct SocketFailed {
 /// [`Transport`] over QUIC.
 ///
 /// Dropping the transport ends its tasks and connections. [`close`](Transport::close) also waits until the peers have
-/// heard of the close, and then until the UDP port is free, for at most a second per wait. A client's request keeps the
-/// port while the answer is under way.
+/// received the close, and then until the UDP port is free, for at most a second per wait. A client's request keeps the
+/// port while the response is being sent.
 #[derive(Debug)]
 pub struct QuicTransport {
     shared: Arc<TransportShared>,
@@ -171,7 +171,7 @@ impl QuicTransport {
 
     /// Replaces the credentials, and trusts the authority in them from now on.
     ///
-    /// Live connections go on under the old credentials.
+    /// Live connections continue with the old credentials.
     ///
     /// # Errors
     ///
@@ -228,13 +228,13 @@ impl QuicTransport {
         self.shared.connections.route(peer).expect("the peer is connected").bulk.connection.stats()
     }
 
-    /// Resolves when every given answer has arrived or its client is gone.
+    /// Resolves when every response that was sent has arrived, or its client has disconnected.
     ///
-    /// Closing the transport then loses no answer. Callers need a time limit, since a client that died in silence
-    /// counts until the connection's idle time is over. Cancel-safe.
+    /// Closing the transport then loses no response. Callers need a timeout, since a client that died silently counts
+    /// until the connection's idle timeout. Cancel-safe.
     pub async fn responses_arrived(&self) {
         let under_way = &self.shared.admissions.under_way;
-        // Waiting ends only for a closed tracker, which still counts new answers.
+        // `wait` returns only once the tracker is closed. A closed tracker still counts new responses.
         under_way.close();
         under_way.wait().await;
     }
@@ -408,7 +408,8 @@ impl TransportShared {
             tracing::error!(listen = %self.local, "socket_failed");
             self.is_deaf.send_replace(true);
             if self.trust == TrustSource::SharedSecret {
-                // The owner can't call `failed`.
+                // The owner has only a `dyn Transport` and can't call `failed`, so closing the connections signals the
+                // failure.
                 self.connections.close();
                 self.bulks.close();
             }
@@ -438,7 +439,7 @@ impl TransportShared {
         };
         if let Err(refusal) = greeted {
             refusal.close(&connection);
-            // An endpoint with the id 0 holds the address of a member, whose peers keep dialling. That is no fault.
+            // An endpoint with the id 0 holds the address of a member, whose peers keep dialling. That is not an error.
             if self.identity.peer.node != NodeId(0) {
                 self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
             }
@@ -486,7 +487,8 @@ impl TransportShared {
         {
             let policy = &self.identity.policy;
             let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
-            // Only one of the two may exit. Their order and addresses prove nothing, since other nodes may see others.
+            // At most one of the two processes may be told to exit. Their arrival order and addresses prove nothing,
+            // since other nodes may see different ones.
             let is_proved = policy.admit(newcomer).is_err();
             return Err(if is_proved { Refusal::of_identity(reason) } else { Refusal::Settled });
         }
@@ -599,5 +601,5 @@ fn path(route: &LinkRoute) -> PathStatus {
     PathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
 }
 
-/// How long a close waits for the peers to hear of it, and then for the port to be free.
+/// How long a close waits for the peers to receive it, and then for the port to be free.
 const CLOSE_TIME_MAX: core::time::Duration = core::time::Duration::from_secs(1);

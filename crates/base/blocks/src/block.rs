@@ -11,15 +11,15 @@ use crate::multihash::Multihash;
 
 /// Bytes that hash to their multihash.
 ///
-/// No block with other bytes can be made. A block may be empty. IPFS turns an empty file into the empty block, and
-/// clients and stores of IPFS expect to be able to keep it.
+/// A block can't be constructed from bytes that don't match. A block may be empty. IPFS turns an empty file into the
+/// empty block, and clients and stores of IPFS expect to be able to keep it.
 ///
 /// A clone shares the bytes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Block {
     multihash: Multihash,
     bytes: Bytes,
-    /// Taken before the hash: bytes that have the same checksum later are the hashed bytes.
+    /// Computed before the hash, so bytes that still match this checksum are the bytes that were hashed.
     checksum: u32,
 }
 
@@ -57,7 +57,7 @@ impl Block {
         Self::found(found, multihash, body)
     }
 
-    /// Makes blocks of `bodies`, in order, in much less time than one after the other.
+    /// Hashes `bodies` into blocks, in order. This is much faster than hashing them one at a time.
     #[must_use]
     pub fn hash_many(hash: HashCode, bodies: impl IntoIterator<Item = impl Into<Bytes>>) -> Vec<Self> {
         let bodies: Vec<ChecksummedBytes> =
@@ -67,9 +67,9 @@ impl Block {
         names.into_iter().zip(bodies).map(named).collect()
     }
 
-    /// Verifies blocks in much less time than one after the other.
+    /// Verifies several blocks, much faster than one at a time.
     ///
-    /// The results are in order, as of [`verify`](Self::verify).
+    /// Returns the result of [`verify`](Self::verify) for each block, in order.
     #[must_use]
     pub fn verify_many(said: Vec<(Multihash, Bytes)>) -> Vec<Result<Self, VerifyError>> {
         let said: Vec<(Multihash, ChecksummedBytes)> =
@@ -112,7 +112,7 @@ impl Block {
         }
     }
 
-    /// The same block with a copy of its bytes, made without a hash.
+    /// Returns the same block backed by `copy`, without hashing it again.
     ///
     /// `None` unless the copy equals the block's bytes and still has their [checksum](Self::checksum).
     #[must_use]

@@ -1,8 +1,8 @@
 //! Content identifiers, parsed strictly.
 //!
-//! A CID needs the shortest varints, a known hash function, and no bytes behind the digest. Equal CIDs compare equal
-//! and print the same, in whatever text or binary form they arrive, so that no block can be stored twice or hidden
-//! behind a second spelling.
+//! A CID needs the shortest varints, a known hash function, and no bytes after the digest. Equal CIDs compare equal and
+//! print the same, in whatever text or binary form they arrive, so that no block can be stored twice or hidden behind a
+//! second encoding of its CID.
 
 use core::fmt;
 use core::str::FromStr;
@@ -80,7 +80,7 @@ pub enum ParseCidError {
     Multihash(#[source] ParseMultihashError),
 }
 
-/// Only a sha2-256 multihash has a CIDv0.
+/// The error for a CIDv0 of a multihash that isn't sha2-256.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a CIDv0 is always sha2-256, not {hash}")]
 pub struct NoV0 {
@@ -305,5 +305,5 @@ pub const INLINE_BYTES_MAX: usize = 128;
 /// The multicodec number of the identity "hash".
 pub(crate) const IDENTITY: u64 = 0;
 
-/// [`CID_BYTES_MAX`] bytes in base 2, the longest multibase, and the prefix.
+/// The longest accepted CID text: [`CID_BYTES_MAX`] bytes in base 2, the least compact multibase, plus the prefix.
 const TEXT_CHARACTERS_MAX: usize = 1 + 8 * CID_BYTES_MAX;

@@ -11,8 +11,9 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Your block store on one machine, which `CidBlocks` replicates. Implement it with `async fn`.
 ///
-/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member deletes no copy while any replicated CID
-/// has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes may run beside any other call.
+/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member deletes no copy while any
+/// replicated CID has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes
+/// may run concurrently with any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
     /// Whether a put checks a present copy itself, so that the member needn't look for one first.
@@ -21,15 +22,16 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Stores verified blocks, some of which may be present already.
     ///
-    /// If there is no space, return an [`std::io::Error`] of the kind `StorageFull`, or an error that has one as a source. The
-    /// group then refuses puts until there is. Any other error stops the member, because the blocks are committed. State your
-    /// store's limits in [`check_block`](Self::check_block).
+    /// If there is no space, return an [`std::io::Error`] of the kind `StorageFull`, or an error that has one as a
+    /// source. The group then refuses puts until there is space again. Any other error stops the member, because the
+    /// blocks are committed. State your store's limits in [`check_block`](Self::check_block).
     fn put_many(&self, blocks: &[(Cid, Bytes)]) -> impl Future<Output = StoreResult<()>> + Send;
 
     /// Refuses a block that [`put_many`](Self::put_many) would reject, such as one above your store's size limit.
     ///
-    /// The member asks before it proposes a put or an adoption, and a put then fails with the kind `Invalid`. The result must follow
-    /// from the block alone, and be the same on all members. This runs in the caller's task, so it must not block.
+    /// The member calls this before it proposes a put or an adoption. A refused put fails with the kind `Invalid`. The
+    /// result must depend only on the block, and be the same on all members. This runs in the caller's task, so it must
+    /// not block.
     ///
     /// # Errors
     /// Why the store doesn't accept the block. The caller of the put gets this text.
@@ -43,10 +45,11 @@ pub trait CidStore: Send + Sync + 'static {
     /// your store verifies blocks itself and skips the put of a present one, return `None` for a damaged copy. Never return `None`
     /// for a failed read.
     ///
-    /// This runs in the task of the reader. A read that hangs goes to another member only if it doesn't block that thread.
+    /// This runs in the task of the reader. A read that hangs is retried on another member only if it doesn't block
+    /// that thread.
     fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
 
-    /// Whether a block is present. Asked before each put, and in the background for all blocks after a durable start.
+    /// Whether a block is present. Called before each put, and in the background for all blocks after a durable start.
     fn has(&self, cid: &Cid) -> impl Future<Output = StoreResult<bool>> + Send;
 
     /// Deletes blocks, some of which may be absent. An error stops the member.
@@ -62,9 +65,9 @@ pub trait CidStore: Send + Sync + 'static {
     /// its puts replace present blocks: a block that was fetched from a peer isn't put again if it reads back.
     fn flush(&self) -> impl Future<Output = StoreResult<()>> + Send;
 
-    /// Whether the store has any block; `None` if it can't tell. Only a member with a new Raft directory asks.
+    /// Whether the store has any block; `None` if it can't tell. Called only by a member with a new Raft directory.
     ///
-    /// After `Some(false)`, `CidBlocks::delete_untracked` needs no further consent.
+    /// After `Some(false)`, `CidBlocks::delete_untracked` needs no further confirmation.
     fn has_any(&self) -> impl Future<Output = Option<bool>> + Send {
         async { None }
     }
@@ -74,7 +77,7 @@ pub trait CidStore: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// Durably and atomically keeps one line of text on the same volume as the blocks.
+    /// Durably and atomically stores one line of text on the same volume as the blocks.
     ///
     /// With this label, a member refuses the store of another group, bootstraps no second group after the loss of its Raft
     /// directory, and notices a volume that was swapped or isn't mounted.

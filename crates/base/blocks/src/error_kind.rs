@@ -4,17 +4,20 @@ use std::error::Error;
 
 use crate::store::Cause;
 
-/// The kinds of errors, by what a caller can do. Decide by the kind: the wording of a message may change in any release.
+/// The kinds of errors, grouped by what a caller can do about them. Match on the kind, not on the text: the wording of
+/// a message may change in any release.
 ///
 /// Unless the kind is [`Unknown`](Self::Unknown), the failed step had no effect. Earlier steps of the call may have had one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The cluster didn't do it in time, usually for lack of a leader or a quorum. Retry, here or at another member.
+    /// The cluster didn't complete the request in time, usually because it has no leader or no quorum. Retry, on this
+    /// or another member.
     TimedOut,
     /// The client can't connect to a member that it needs.
     Unreachable,
-    /// Something else is in the way for now, such as an open import, or a block without a readable copy. Retry later.
+    /// The request is blocked for now, for example by an open import, or by a block without a readable copy. Retry
+    /// later.
     Unavailable,
     /// The write may have taken effect, or may still do so.
     Unknown,
@@ -67,7 +70,7 @@ pub fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a 
 
 /// Gives each listed error a `kind` method, and defines `listed_kind`, which classifies any of them behind a `dyn Error`.
 ///
-/// One list serves both, so that no error can have a kind that a chain of causes doesn't show.
+/// Both come from one list, so an error has the same kind when it is found in a chain of causes.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! error_kinds {

@@ -1,4 +1,4 @@
-//! A store that fails on purpose, as a seed decides.
+//! A store with injected faults, which are chosen by a random seed.
 //!
 //! For tests of code that uses a store, and of the conformance checks themselves.
 
@@ -51,8 +51,8 @@ pub enum SyncBehavior {
     /// Writes reach the wrapped store first.
     #[default]
     Honest,
-    /// Writes wait in memory until a flush, and are lost if the value is dropped, as on a disk with a lying cache. The
-    /// negative control of every durability check.
+    /// Writes wait in memory until a flush, and are lost if the store is dropped, as on a disk that ignores syncs. This
+    /// is the negative control for durability checks.
     Swallowed,
 }
 
@@ -66,7 +66,7 @@ struct FaultState {
 impl FaultyStore {
     /// Wraps `inner`.
     ///
-    /// Wrapping the same store again later is like opening it anew.
+    /// Wrapping the same store again later is like reopening it.
     #[must_use]
     pub fn new(inner: Arc<dyn BlockStore>, faults: FaultConfig) -> Self {
         let state =
@@ -74,7 +74,7 @@ impl FaultyStore {
         Self { inner, faults, state: Mutex::new(state) }
     }
 
-    /// Refuses all writes after the first failure; before, decides the fate of the next write.
+    /// Decides the outcome of the next write. After the first failure, all writes are refused.
     fn next_write(&self, attempt: &'static str) -> Result<WriteOutcome, WriteError> {
         let mut state = self.state.lock();
         if let Some(attempt) = state.poisoned_by {

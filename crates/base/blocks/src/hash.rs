@@ -1,4 +1,4 @@
-//! The hash functions that may name a block; any other is refused with its number.
+//! The supported hash functions. Any other is refused with an error that has its multicodec number.
 
 use core::fmt;
 use core::str::FromStr;
@@ -6,7 +6,7 @@ use core::str::FromStr;
 use multihash_codetable::{Code, MultihashDigest};
 use thiserror::Error;
 
-/// A hash function that may name blocks.
+/// A hash function that blocks can be addressed by.
 ///
 /// The list is closed on purpose: a node must not store blocks that it can't verify.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,8 +66,8 @@ impl HashCode {
         }
     }
 
-    /// Whether the processor has instructions for the function; only sha2-256 is considered. Blocks are then hashed no
-    /// faster in a group.
+    /// Whether the processor has instructions for the function; only sha2-256 is considered. If so, hashing blocks in a
+    /// batch is no faster than hashing them one at a time.
     #[must_use]
     pub fn is_in_hardware(self) -> bool {
         self == Self::Sha2_256 && crate::sha256::knows_sha256()

@@ -10,9 +10,9 @@ use crate::store::{BlockStore, DeleteOutcome, Lookup, Page, PutOutcome, ReadErro
 #[derive(Debug, Default)]
 pub struct HookedStore<H>(pub H);
 
-/// What a test adds to the calls of a store.
+/// The hooks that a test adds to a store's calls.
 pub trait StoreHooks: core::fmt::Debug + Send + Sync + 'static {
-    /// Awaited at the start of every call.
+    /// Returns the wrapped store. Awaited at the start of every call, so a test can delay calls here.
     fn inner(&self) -> impl Future<Output = &dyn BlockStore> + Send;
 
     /// Runs before a read. An error fails the read.

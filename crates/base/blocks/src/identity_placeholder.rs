@@ -1,7 +1,8 @@
-//! The stored block that stands in for an identity CID as the root of a pin.
+//! A placeholder block that represents an identity CID as the root of a pin.
 //!
-//! Pins name their roots by multihash and codec. A stand-in has the bytes of the identity CID under SHA2-256, and its
-//! codec has the highest bit set. No CID has that bit, so pins of the identity CID and of the hashed CID stay apart.
+//! Pins identify their roots by multihash and codec. A placeholder has the bytes of the identity CID, hashed with
+//! SHA2-256, and its codec is marked by setting the highest bit. No CID has that bit, so a pin of the identity CID is
+//! distinct from a pin of the hashed CID.
 
 use crate::block::Block;
 use crate::cid::{Cid, CidTarget, Codec};
@@ -13,31 +14,31 @@ use crate::hash::HashCode;
 pub struct IdentityPlaceholder {
     /// The bytes inside the CID.
     pub block: Block,
-    /// The codec of the CID, with the mark.
+    /// The codec of the CID, with the placeholder bit set.
     pub codec: Codec,
 }
 
 impl IdentityPlaceholder {
-    /// The stand-in for an identity CID; `None` for other CIDs.
+    /// The placeholder for an identity CID; `None` for other CIDs.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {
         let CidTarget::Inline(bytes) = cid.target() else { return None };
         Some(Self { block: Block::hash(HashCode::Sha2_256, bytes.clone()), codec: Codec(cid.codec().0 | MARK) })
     }
 
-    /// Whether a codec has the mark.
+    /// Whether a codec has the placeholder bit set.
     #[must_use]
     pub const fn marks(codec: Codec) -> bool {
         codec.0 & MARK != 0
     }
 
-    /// A codec without the mark.
+    /// The codec with the placeholder bit cleared.
     #[must_use]
     pub const fn unmarked(codec: Codec) -> Codec {
         Codec(codec.0 & !MARK)
     }
 
-    /// The identity CID that a block stands in for; `None` if the block is too long.
+    /// The identity CID that a placeholder block represents; `None` if the block is too long.
     #[must_use]
     pub fn identity_cid(block: &Block, codec: Codec) -> Option<Cid> {
         let mut bytes = Vec::new();
@@ -48,5 +49,5 @@ impl IdentityPlaceholder {
     }
 }
 
-/// The mark belongs to the format of the catalog and to the protocol of clients.
+/// The placeholder bit. It is part of the catalog's format and of the client protocol.
 const MARK: u64 = 1 << 63;

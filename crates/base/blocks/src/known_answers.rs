@@ -1,7 +1,7 @@
-//! Checks SHA-256 and CRC32C against known answers.
+//! Checks SHA-256 and CRC32C against known test vectors.
 //!
-//! Both choose their code by the processor's instructions and by the length of the message, so tests on another
-//! machine don't cover them.
+//! Both select an implementation by the processor's features and by the message length, so tests on another machine
+//! don't cover them.
 
 use thiserror::Error;
 
@@ -15,7 +15,8 @@ pub struct WrongAnswer {
     bytes: usize,
 }
 
-/// Computes known answers with the code that this processor selects, for single blocks and for groups.
+/// Checks the implementations selected for this processor against known test vectors, for single blocks and for
+/// batches.
 ///
 /// Takes about a millisecond. Call it before a process accepts blocks.
 ///
@@ -47,7 +48,7 @@ const ANSWERS: [(usize, u32, &str); 3] = [
     (5_000, 0x83f6_8e3a, "69dbee893909fa17d1be397e0c07691336fe42049c29d403467d3d4a1fc3b5a1"),
 ];
 
-/// Enough messages to fill the lanes of the widest vectors.
+/// Enough messages to fill all SIMD lanes of the widest vectors.
 const GROUP: usize = 16;
 
 #[cfg(test)]

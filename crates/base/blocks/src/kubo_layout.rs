@@ -3,10 +3,6 @@
 //! This module has no stable API. It finds the files of blocks and decodes their names. It locks and changes nothing,
 //! and its callers decide what to do about a misnamed or misplaced file.
 //!
-//! # Dependencies
-//!
-//! Layer 2. It needs no other crate of blockraft.
-//!
 //! # Example
 //!
 //! ```

@@ -21,13 +21,13 @@
 //!
 //! # Dependencies
 //!
-//! Layer 0, independent of Raft, networking and files. The on-disk stores, `blockraft-blocks-segment` and
+//! This crate is independent of Raft and networking. The on-disk stores, `blockraft-blocks-segment` and
 //! `blockraft-blocks-rocksdb`, build on this crate and pass the same [`suite`].
 //!
 //! # When not to use it
 //!
-//! This crate can't follow links between blocks, because that requires a codec and stores don't record codecs. Use
-//! `blockraft-graph` for that.
+//! This crate can't follow links between blocks, because that requires a codec and stores don't record codecs. Use the
+//! `dag` module of `blockraft-files` for that.
 //!
 //! # Example
 //!

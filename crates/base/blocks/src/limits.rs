@@ -1,13 +1,13 @@
-//! Size limits of blocks: at ingress, and in general.
+//! Block size limits: the configurable one for incoming blocks, and the absolute one.
 
 use thiserror::Error;
 
 use crate::block::Block;
 
-/// The largest block that is accepted at ingress.
+/// The size limit for incoming blocks.
 ///
-/// The limit binds at ingress only. Once a cluster has accepted a block, every node goes on accepting it, up to
-/// [`BLOCK_BYTES_MAX`], so that members with unequal limits can't stop each other.
+/// The limit applies only at ingress. Once a cluster has accepted a block, every node continues to accept it, up to
+/// [`BLOCK_BYTES_MAX`], so that members with different limits can't block each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockLimits {
     block_bytes_max: u32,
@@ -50,13 +50,13 @@ impl BlockLimits {
         self.block_bytes_max
     }
 
-    /// Whether a block of `bytes` may come in.
+    /// Checks that an incoming block of length `bytes` is within the limit.
     ///
-    /// An empty block may: it is the empty file.
+    /// An empty block is allowed: it represents the empty file.
     ///
     /// # Errors
     ///
-    /// [`BlockTooLarge`] if not.
+    /// [`BlockTooLarge`] if it is over the limit.
     pub const fn check(self, bytes: u64) -> Result<(), BlockTooLarge> {
         if bytes > self.block_bytes_max as u64 {
             return Err(BlockTooLarge { bytes, bytes_max: self.block_bytes_max });
@@ -72,7 +72,7 @@ impl Default for BlockLimits {
     }
 }
 
-/// Whether a store may take `block` at all.
+/// Checks `block` against the absolute size limit of all stores.
 ///
 /// # Errors
 ///
@@ -81,7 +81,7 @@ pub fn check_storable(block: &Block) -> Result<(), BlockTooLarge> {
     check_storable_bytes(block.bytes().len() as u64)
 }
 
-/// Whether a store may take a block of `bytes` at all.
+/// Checks a block length against the absolute size limit of all stores.
 ///
 /// # Errors
 ///
@@ -90,5 +90,5 @@ pub const fn check_storable_bytes(bytes: u64) -> Result<(), BlockTooLarge> {
     BlockLimits { block_bytes_max: BLOCK_BYTES_MAX }.check(bytes)
 }
 
-/// The largest block that any store, frame or log entry is made for: 64 MiB.
+/// The largest block that any store, frame or log entry supports: 64 MiB.
 pub const BLOCK_BYTES_MAX: u32 = 64 << 20;

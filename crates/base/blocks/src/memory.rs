@@ -14,7 +14,7 @@ use crate::limits::check_storable;
 use crate::multihash::Multihash;
 use crate::store::{BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutcome, ReadError, WriteError};
 
-/// A store that keeps blocks in memory, up to a bound in bytes.
+/// A store that keeps blocks in memory, up to a size limit in bytes.
 ///
 /// "Durable" only means "until the store is dropped". Each read is verified, as in any store.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct MemoryStore {
     bytes_max: u64,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so the store may be used after a panic.
 impl RefUnwindSafe for MemoryStore {}
 
 #[derive(Debug, Default)]
@@ -34,13 +34,13 @@ struct MemoryContents {
 }
 
 impl MemoryStore {
-    /// An empty store without a bound.
+    /// An empty store without a size limit.
     #[must_use]
     pub fn new() -> Self {
         Self::with_bytes_max(u64::MAX)
     }
 
-    /// An empty store that answers [`WriteError::Full`] rather than keep more than `bytes_max`.
+    /// An empty store that returns [`WriteError::Full`] rather than keep more than `bytes_max`.
     #[must_use]
     pub fn with_bytes_max(bytes_max: u64) -> Self {
         Self { contents: Mutex::default(), bytes_max }
@@ -48,7 +48,7 @@ impl MemoryStore {
 
     /// Flips a bit of a block's copy, as a bad disk would, and returns whether the store has the block.
     ///
-    /// Afterwards reads answer [`Lookup::Damaged`], and a put repairs the block.
+    /// Afterwards reads return [`Lookup::Damaged`], and a put repairs the block.
     pub fn damage(&self, multihash: &Multihash) -> bool {
         let mut guard = self.contents.lock();
         let contents = &mut *guard;

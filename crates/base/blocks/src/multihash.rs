@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::hash::{HashCode, UnsupportedHash};
 use crate::sha256;
 
-/// The name of a block: the multihash bytes (hash code, digest length, digest), always with a [`HashCode`] and a digest
+/// The key of a block: the multihash bytes (hash code, digest length, digest), always with a [`HashCode`] and a digest
 /// of exactly its length.
 ///
 /// Multihashes are ordered by their bytes, and stores list blocks in the same order. Text is base58btc of the bytes, as
@@ -62,7 +62,7 @@ impl Multihash {
 
     /// Hashes `messages`, in order.
     ///
-    /// For sha2-256, the call takes much less time than one message after the other.
+    /// For sha2-256, this is much faster than hashing the messages one at a time.
     #[must_use]
     pub fn of_many(hash: HashCode, messages: &[&[u8]]) -> Vec<Self> {
         match hash {
@@ -91,7 +91,7 @@ impl Multihash {
         let mut bytes = [0; MULTIHASH_BYTES_MAX];
         let mut buffer = unsigned_varint::encode::u64_buffer();
         let code = unsigned_varint::encode::u64(hash.code(), &mut buffer);
-        // The array has room for the code and the digest of every hash function.
+        // The array is large enough for the code and the digest of every hash function.
         let (head, rest) = bytes.split_at_mut(code.len());
         head.copy_from_slice(code);
         rest[0] = digest.len() as u8;
@@ -168,7 +168,8 @@ impl Hash for Multihash {
 }
 
 impl PartialEq for Multihash {
-    /// Compares short pieces, which needs no call to the C library. The bytes determine the length.
+    /// Compares fixed-size chunks, which avoids a call to `memcmp`. The lengths needn't be compared, since the bytes
+    /// determine them.
     #[inline]
     fn eq(&self, other: &Self) -> bool {
         let (ours, our_rest) = self.bytes.as_chunks::<16>();
@@ -180,7 +181,7 @@ impl PartialEq for Multihash {
 impl Ord for Multihash {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        // The first eight bytes nearly always decide, without a call of `memcmp`.
+        // The first eight bytes nearly always decide the comparison, which avoids a call to `memcmp`.
         let head = |name: &Self| name.bytes.first_chunk().copied().map(u64::from_be_bytes);
         head(self).cmp(&head(other)).then_with(|| self.bytes.cmp(&other.bytes))
     }
@@ -267,10 +268,10 @@ impl<'de> Visitor<'de> for MultihashVisitor {
     }
 }
 
-/// Reads a number in its shortest form, of at most nine bytes as the multiformats specification has it, and returns the
-/// bytes behind it too.
+/// Reads a varint in its shortest form, of at most nine bytes as the multiformats specification requires. Also returns
+/// the remaining bytes.
 pub(crate) fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
-    // The library also reads ten bytes, and drops bits that don't fit into 64.
+    // `unsigned_varint` would also accept ten bytes, and drop the bits that don't fit into 64.
     unsigned_varint::decode::u64(bytes).ok().filter(|(_, rest)| bytes.len() - rest.len() <= 9)
 }
 

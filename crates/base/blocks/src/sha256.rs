@@ -1,6 +1,6 @@
 //! SHA-256, the hash of nearly all blocks, as fast as the processor allows.
 
-// The vectors of other processors are too short to gain from lanes.
+// On other architectures, the vectors are too short to gain from hashing several messages at once.
 #[cfg(target_arch = "x86_64")]
 mod groups;
 #[cfg(target_arch = "x86_64")]

@@ -26,20 +26,19 @@ use crate::vouched::VouchedBlock;
 ///   only for durable blocks: if another put is still writing the block, the call waits for the other put.
 /// - *Verified on each read.* A read hashes the bytes and returns a [`Block`], or [`Lookup::Damaged`]. It never returns
 ///   other bytes, and never reports a damaged block as absent. A put of a block whose copy was found damaged writes the
-///   block again. A store on a disk should read an existing copy at a put, since the caller then drops its bytes.
+///   block again. A store on a disk should verify an existing copy during a put, since the caller then drops its bytes.
 /// - *A batch is not a transaction.* If a batch fails, any part may have been done. Trying again is safe: puts and
 ///   deletes are idempotent. A block may occur twice in a batch; the second time it is already present (or already
 ///   absent).
 /// - *Order.* A call sees the effects of all calls that resolved before it began. Concurrent calls on one block take
 ///   effect in some order.
 /// - *A failed write or sync is final.* Afterwards each write fails with [`WriteError::Poisoned`] until the store is
-///   opened anew. A sync is never tried twice, since the second sync may report success for data that the first one
-///   lost.
+///   reopened. A sync is never tried twice, since the second sync may report success for data that the first one lost.
 /// - *Bounded.* While too many bytes wait to be written, further writes wait rather than use up memory.
 ///
 /// # Cancellation
 ///
-/// Dropping the future of a read has no effect. Dropping the future of a write leaves the outcome open: all of the
+/// Dropping the future of a read has no effect. Dropping the future of a write leaves the outcome unknown: all of the
 /// write, a part or nothing may be done, now or soon.
 ///
 /// # What it must never do
@@ -58,14 +57,14 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     /// [`WriteError`]; some of the blocks may be stored nevertheless.
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError>;
 
-    /// Reads blocks and verifies them, in the order asked.
+    /// Reads blocks and verifies them, in the order given.
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the store is closed or can't be read. Damage is an answer ([`Lookup::Damaged`]), not an error.
+    /// [`ReadError`] if the store is closed or can't be read. Damage is a result ([`Lookup::Damaged`]), not an error.
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError>;
 
-    /// The lengths of blocks in bytes, in the order asked; `None` for a block that is absent or known to be damaged.
+    /// The lengths of blocks in bytes, in the order given; `None` for a block that is absent or known to be damaged.
     ///
     /// Reads no block, and so finds no new damage.
     ///
@@ -80,19 +79,19 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     ///
     /// # Errors
     ///
-    /// [`WriteError`]; some of the blocks may be gone nevertheless. A full disk is no reason for a delete to fail.
+    /// [`WriteError`]; some of the blocks may be gone nevertheless. A delete must not fail because the disk is full.
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError>;
 
-    /// Lists at most `limit` blocks in the order of their multihashes, beginning behind `after`.
+    /// Lists at most `limit` blocks in the order of their multihashes, starting after `after`.
     ///
-    /// A `limit` outside of 1 to [`LIST_LIMIT_MAX`] is first brought into the range. A listing over several pages holds
-    /// each block exactly once if the block is present all the while. Blocks that are put or deleted meanwhile may be
+    /// A `limit` outside of 1 to [`LIST_LIMIT_MAX`] is clamped to that range. A listing over several pages holds each
+    /// block exactly once if the block is present the whole time. Blocks that are put or deleted meanwhile may be
     /// listed or not.
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the store is closed or can't be read. If blocks remain behind a page, [`Page::next`] always
-    /// says so.
+    /// [`ReadError`] if the store is closed or can't be read. If blocks remain after a page, [`Page::next`] always says
+    /// so.
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError>;
 
     /// The number of blocks.
@@ -118,7 +117,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
 
     /// Flushes and closes the store.
     ///
-    /// Once the future resolves, files and locks are released, and the place can be opened again. Later calls fail with
+    /// Once the future resolves, files and locks are released, and the store can be opened again. Later calls fail with
     /// `Closed`; closing twice is fine.
     ///
     /// # Errors
@@ -138,8 +137,8 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
 
     /// Stores a block that a log entry requires on this machine.
     ///
-    /// A store that keeps a reserve free from other puts lets the block use a part: a refusal would only keep the log
-    /// from being compacted, and compaction frees space. Unless overridden, the call is an ordinary put.
+    /// If the store reserves free space that ordinary puts can't use, this put may use part of it: refusing the block
+    /// would only prevent log compaction, which frees space. By default, this is an ordinary put.
     ///
     /// # Errors
     ///
@@ -175,7 +174,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
         Ok(lengths.into_iter().next().expect("stat_many returns one result per hash"))
     }
 
-    /// Whether blocks are present and not known to be damaged, in the order asked.
+    /// Whether blocks are present and not known to be damaged, in the order given.
     ///
     /// Reads no block.
     ///
@@ -206,7 +205,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
     }
 }
 
-/// An extension of [`BlockStore`] for stores that keep a checksum beside each block: puts and reads without a hash.
+/// An extension of [`BlockStore`] for stores that keep a checksum beside each block: puts and reads that skip hashing.
 ///
 /// An implementation stores [`VouchedBlock::checksum`] as given, and never computes a new checksum from the bytes: a
 /// change in between would go unnoticed.
@@ -293,12 +292,12 @@ pub struct ListedBlock {
     pub length: u32,
 }
 
-/// Why a write failed, grouped by what the caller can do.
+/// Why a write failed, grouped by what the caller can do about it.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum WriteError {
-    /// Try later: the store has no room for another block. Some blocks of the call may be stored. Deletes go on
-    /// working, and puts do when space is free again.
+    /// Retry later: the store has no space for another block. Some blocks of the call may be stored. Deletes still
+    /// work, and puts work again once space is free.
     #[error("not enough disk space: {free_bytes} bytes are free, of which {reserve_bytes} are kept in reserve")]
     Full {
         /// The free space in bytes.
@@ -306,8 +305,8 @@ pub enum WriteError {
         /// How many bytes of the free space are reserved for deletes and compaction.
         reserve_bytes: u64,
     },
-    /// Try later: the process is at its limit of open files, and the store needs another file. Blocks of the call that
-    /// found room may be stored. Deletes go on working, and puts do when files are closed or the limit is raised.
+    /// Retry later: the process is at its limit of open files, and the store needs another file. Some blocks of the
+    /// call may be stored. Deletes still work, and puts work again once files are closed or the limit is raised.
     #[error("the limit of open files is reached")]
     TooManyFiles,
     /// Don't try again: a block is larger than any store accepts.
@@ -316,7 +315,7 @@ pub enum WriteError {
     /// Don't try again: [vouched](crate::VouchedBlock) bytes don't hash to the multihash of their block.
     #[error("the bytes don't match the block's hash")]
     Mismatch(#[from] VerifyError),
-    /// Give the store up: a write or sync failed. The outcome of the call is open.
+    /// Stop using the store: a write or sync failed. The outcome of the call is unknown.
     #[error("could not {attempt}")]
     Failed {
         /// The attempted operation, such as `sync segment 12`.
@@ -325,7 +324,7 @@ pub enum WriteError {
         #[source]
         source: Cause,
     },
-    /// Give the store up: an earlier write or sync failed, and the store has to be opened anew. The call wrote nothing.
+    /// Stop using the store: an earlier write or sync failed, and the store must be reopened. The call wrote nothing.
     #[error("the store takes no more writes because it could not {attempt}")]
     Poisoned {
         /// The operation that failed earlier.
@@ -354,14 +353,14 @@ pub enum ReadError {
     Closed,
 }
 
-/// The cause of an error, shared since one failed sync answers many calls.
+/// The cause of an error. It is shared, because one failed sync fails many calls.
 pub type Cause = Arc<dyn StdError + Send + Sync>;
 
-/// The most entries of a [`Page`].
+/// The maximum number of entries in a [`Page`].
 pub const LIST_LIMIT_MAX: usize = 1_000;
 
 impl Page {
-    /// Cuts a page out of `entries`, which must be in order and begin behind the place asked for.
+    /// Builds a page from `entries`, which must be sorted and start after the requested cursor.
     ///
     /// At most `limit` + 1 entries are taken.
     pub fn cut(entries: impl IntoIterator<Item = ListedBlock>, limit: usize) -> Self {

@@ -52,42 +52,43 @@ use crate::vouched::VouchedBlock;
 /// Opens the stores that the suite checks.
 #[async_trait]
 pub trait StoreFactory: Send + Sync {
-    /// The place of a store: a directory, or nothing at all.
+    /// The location of a store: a directory, or nothing at all.
     type Place: Send + Sync;
 
-    /// A new, empty place.
+    /// Creates a new, empty location.
     fn place(&self) -> Self::Place;
 
-    /// Whether a place keeps its blocks while no store is open.
+    /// Whether a location keeps its blocks while no store is open.
     fn persistence(&self) -> Persistence;
 
-    /// Opens the store of `place`.
+    /// Opens the store at the given location.
     ///
-    /// The suite has at most one store open in a place. Before opening the next, it closes the store, or only drops it,
-    /// as in a crash.
+    /// The suite has at most one store open per location. Before opening the next, it closes the store, or only drops
+    /// it, as in a crash.
     ///
     /// # Errors
     ///
     /// Any reason why the store didn't open; the suite reports a violation.
     async fn open(&self, place: &Self::Place) -> Result<Arc<dyn BlockStore>, OpenFailure>;
 
-    /// Damages the stored bytes of a block behind the store's back, and returns whether the factory supports it.
+    /// Damages the stored bytes of a block without the store's knowledge, and returns whether the factory supports it.
     ///
     /// If not, the checks of damage are skipped.
     async fn damage(&self, _place: &Self::Place, _multihash: &Multihash) -> Damage {
         Damage::Unsupported
     }
 
-    /// A new place with room for between 64 KiB and 32 MiB, for the checks of a full place; `None` skips the checks.
+    /// Creates a location with a capacity between 64 KiB and 32 MiB, for the out-of-space checks; `None` skips those
+    /// checks.
     fn cramped_place(&self) -> Option<Self::Place> {
         None
     }
 }
 
-/// Whether a place keeps its blocks.
+/// Whether a store's blocks survive reopening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Persistence {
-    /// Acknowledged writes are still in effect when the place is opened again.
+    /// Acknowledged writes are still in effect when the store is reopened.
     Persistent,
     /// Blocks are lost with the store.
     Volatile,
@@ -105,7 +106,7 @@ pub enum Damage {
 /// Why a store under test didn't open.
 pub type OpenFailure = Box<dyn StdError + Send + Sync>;
 
-/// A promise of [`BlockStore`] that the store under test broke.
+/// A guarantee of [`BlockStore`] that the store under test broke.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{check}: {found}")]
 pub struct Violation {
@@ -115,7 +116,7 @@ pub struct Violation {
     pub found: String,
 }
 
-/// Runs all checks, each in a new place.
+/// Runs all checks, each in a new location.
 ///
 /// # Errors
 ///
@@ -150,7 +151,7 @@ pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The behaviour that broke a promise.
+/// The behaviour that broke a guarantee.
 struct CheckFailure(String);
 
 type CheckResult = Result<(), CheckFailure>;
@@ -311,7 +312,7 @@ async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F
 async fn an_abandoned_put_harms_nobody<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     for n in 0..20 {
-        // Polled once, then dropped: the put has begun or is even done, but has no caller.
+        // Polled once, then dropped: the put has started or even finished, but its caller is gone.
         let _ = store.put(numbered(n)).now_or_never();
         store.put(numbered(n)).await?;
         same("get", store.get(*numbered(n).multihash()).await?, Lookup::Present(numbered(n)))?;
@@ -475,7 +476,7 @@ async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, shutdown_m
     Ok(())
 }
 
-/// How a store's life ends.
+/// How a store is shut down.
 #[derive(Clone, Copy)]
 enum ShutdownMode {
     Closed,
@@ -490,7 +491,7 @@ async fn end(store: Arc<dyn BlockStore>, shutdown_mode: ShutdownMode) -> CheckRe
     Ok(())
 }
 
-/// Opens a store in a new place; the place must outlive the store.
+/// Opens a store in a new location, which must outlive the store.
 async fn fresh<F: StoreFactory>(factory: &F) -> Result<(F::Place, Arc<dyn BlockStore>), CheckFailure> {
     let place = factory.place();
     let store = factory.open(&place).await?;

@@ -12,7 +12,8 @@ use crate::multihash::Multihash;
 ///
 /// This machine has checked the checksum, not the hash. The trusted member takes the checksum (CRC32C) first and hashes
 /// the same bytes afterwards. So bytes that still have the checksum are the hashed bytes, except for one change in four
-/// billion that a checksum misses. A [`Block`] vouches for itself.
+/// billion that a checksum misses. A [`Block`] has been hashed on this machine, so it needs no other member to vouch
+/// for it.
 ///
 /// The type is for code that stores and forwards blocks. Only [`verify`](Self::verify) turns the bytes into a readable
 /// [`Block`] again.
@@ -54,8 +55,8 @@ impl VouchedBlock {
 
     /// Takes the checksum of `bytes`, which a trusted member has hashed to `multihash`.
     ///
-    /// For bytes that arrive under another checksum. The caller must check that checksum *after* this call, and discard
-    /// the block if the check fails.
+    /// Use this for bytes that arrive protected by a different checksum. The caller must check that checksum *after*
+    /// this call, and discard the block if the check fails.
     #[must_use]
     pub fn under_other_checksum(multihash: Multihash, bytes: Bytes) -> Self {
         Self(BlockOrigin::Received { multihash, checksum: crc_fast::crc32_iscsi(&bytes), bytes })

@@ -17,7 +17,7 @@ use crate::value;
 /// time is UTC, so that a text means the same on every machine.
 ///
 /// # Errors
-/// Another form, such as the ambiguous `01/02/2030`, or a day that doesn't exist.
+/// The text has another format, such as the ambiguous `01/02/2030`, or names a day that doesn't exist.
 pub fn parse(text: &str) -> Result<(i64, u32), ParseError> {
     let text = value::clean(text).replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
     let time = nanoseconds(&text, Some(Offset::UTC))

@@ -1,4 +1,4 @@
-//! Spans of time.
+//! Durations.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::value;
 /// Parses durations such as `250ms`, `1h30m`, `1.5h`, `7d` and `2 weeks`. Only `0` needs no unit.
 ///
 /// # Errors
-/// Another form, such as months, or `5m7d`, whose minutes may be meant as months.
+/// The text has another format, such as months, or `5m7d`, whose minutes may be meant as months.
 pub fn parse(text: &str) -> Result<Duration, ParseError> {
     match value::clean(text) {
         "0" => Ok(Duration::ZERO),
-        // `1,500s` and `12:00:00` each have two readings.
+        // `1,500s` and `12:00:00` are ambiguous.
         text if text.contains([',', ':']) => Err(FORM),
         text => {
             let span = SpanParser::new().parse_span(text).map_err(|_| FORM)?;

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// Says which form was expected. Never quotes the input.
+/// A parse error that says which format was expected. It never quotes the input.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[error("{0}")]
 pub struct ParseError(pub(crate) &'static str);

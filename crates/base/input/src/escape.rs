@@ -1,6 +1,7 @@
-//! Escapes text from users for display, so that it can't move the cursor, begin a line, turn around or hide a part.
+//! Escapes text from users for display, so that it can't move the cursor, start a new line, reverse the text direction
+//! or hide anything.
 //!
-//! Backslashes stay, so escaping twice changes nothing. The web page has the same rules in `elements.js`.
+//! Backslashes aren't escaped, so escaping twice changes nothing. The web page has the same rules in `elements.js`.
 
 use std::fmt::{self, Display};
 
@@ -23,7 +24,8 @@ impl<T: Display> Display for Escaped<T> {
     }
 }
 
-/// Replaces control characters, marks of direction and invisible characters, except where a script or an emoji needs them.
+/// Replaces control characters, bidirectional marks and invisible characters, except where a script or an emoji needs
+/// them.
 pub fn replace_hidden(text: &str, replacement: impl Fn(char) -> String) -> String {
     let mut shown = String::with_capacity(text.len());
     let mut rest = text.chars();
@@ -72,12 +74,13 @@ fn is_needed(before: char, letter: char, after: char) -> bool {
     }
 }
 
-/// Arabic and its neighbours, the scripts of India, Myanmar, Khmer and Mongolian.
+/// Whether `letter` is in a script that uses joiners: Arabic and its neighbours, the scripts of India, Myanmar, Khmer
+/// and Mongolian.
 fn joins(letter: char) -> bool {
     matches!(u32::from(letter), 0x600..=0xdff | 0x1000..=0x109f | 0x1780..=0x18af) && !is_hidden(letter)
 }
 
-/// The ranges with emoji.
+/// Whether `letter` is in one of the Unicode ranges that contain emoji.
 fn is_symbol(letter: char) -> bool {
     matches!(
         u32::from(letter),

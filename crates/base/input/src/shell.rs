@@ -35,7 +35,7 @@ impl ShellCommand {
         Self { start: Some(start), arguments: Vec::new() }
     }
 
-    /// Begins arguments that the user adds to a command of their own.
+    /// Starts a list of arguments without a program, for the user to add to their own command.
     pub const fn arguments() -> Self {
         Self { start: None, arguments: Vec::new() }
     }
@@ -79,7 +79,7 @@ impl Display for ShellCommand {
     }
 }
 
-/// `value` as one word of a shell, with quotes only if it needs them. For an argument, use [`ShellCommand`].
+/// `value` as one shell word, with quotes only if it needs them. For an argument, use [`ShellCommand`].
 pub fn word(value: impl Display) -> String {
     let text = value.to_string();
     // zsh expands a leading `=`.
@@ -89,7 +89,7 @@ pub fn word(value: impl Display) -> String {
     if is_plain && !has_hidden(&text) { text } else { quoted(text) }
 }
 
-/// `value` as one word of a shell, always with quotes.
+/// `value` as one shell word, always with quotes.
 ///
 /// Messages never print hidden characters, so those become escapes in `$'…'`, which bash, zsh and POSIX.1-2024 define.
 pub fn quoted(value: impl Display) -> String {

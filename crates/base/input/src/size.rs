@@ -7,10 +7,10 @@ use crate::value;
 
 /// Parses sizes such as `262144`, `256KiB`, `100Gi` and `1.5 TB`, in any case.
 ///
-/// `K`, `Ki` and `KiB` are 1,024 bytes, `KB` is 1,000, and so on up to `E`. A part of a byte is dropped.
+/// `K`, `Ki` and `KiB` are 1,024 bytes, `KB` is 1,000, and so on up to `E`. A fraction of a byte is dropped.
 ///
 /// # Errors
-/// Another form, or more than 64 bits hold.
+/// The text has another format, or the size doesn't fit into 64 bits.
 pub fn parse(text: &str) -> Result<u64, ParseError> {
     let text = value::clean(text);
     let size = ParseOptions::default().short_units(UnitSystem::Iec).parse(text).map_err(|_| FORM)?;
@@ -18,9 +18,9 @@ pub fn parse(text: &str) -> Result<u64, ParseError> {
     match size.as_u64() {
         // `1.000` may mean a thousand.
         _ if text.contains('.') && !has_prefix => Err(FORM),
-        // Zero often means "off", so nothing is rounded to it.
+        // Zero often means "off", so a nonzero size is never rounded down to zero.
         0 if text.contains(|digit| matches!(digit, '1'..='9')) => Err(FORM),
-        // The library saturates.
+        // The parsing library saturates instead of reporting an overflow.
         u64::MAX if text.parse::<u64>().is_err() => Err(ParseError("more bytes than fit into 64 bits")),
         bytes => Ok(bytes),
     }

@@ -1,4 +1,4 @@
-//! Text files as editors and shells save them.
+//! Reads text files in the encodings and line endings that editors and shells produce.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Read};
@@ -7,7 +7,8 @@ use encoding_rs::UTF_8;
 
 /// Reads a text as [`decode`] does, and turns CRLF and CR into LF.
 ///
-/// A byte order mark at the start of a later line is dropped too: a PEM parser would skip that certificate of a joined chain.
+/// A byte order mark at the start of a later line is dropped too: in concatenated certificate files, a PEM parser would
+/// otherwise skip the certificate that follows it.
 ///
 /// # Errors
 /// Those of `source` and [`decode`]; [`ErrorKind::FileTooLarge`] beyond `bytes_max`.
@@ -36,5 +37,5 @@ pub fn undecodable(line: u64) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("line {line} {advice}"))
 }
 
-/// A bound with ample room for keys, bundles of certificates and settings.
+/// A size limit that is ample for keys, certificate bundles and settings.
 pub const BYTES_MAX: u64 = 16 << 20;

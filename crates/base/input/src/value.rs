@@ -1,4 +1,5 @@
-//! Values of variables and options, with the spaces, quotes and line ends that `.env` files and manifests leave.
+//! Cleans the values of variables and options of the spaces, quotes and line endings that `.env` files and manifests
+//! leave in them.
 
 use std::path::Path;
 
@@ -51,7 +52,7 @@ pub fn path(text: &str) -> Result<&Path, ParseError> {
     }
 }
 
-/// Names such as `12" single` and `'90s` have none.
+/// Whether the path has an unmatched quote. Names such as `12" single` and `'90s` don't count.
 fn has_stray_quote(path: &str) -> bool {
     let is_unmatched = path.matches('"').count() % 2 == 1 && path.trim_matches('"') != path;
     is_unmatched || path.starts_with("'/") || path.starts_with('"') && path.contains("\"/")

@@ -7,9 +7,8 @@ use crate::state::{Anchor, InvalidChange, LogState};
 
 /// The state of a group's log after the admitted batches are written.
 ///
-/// A store creates an admission from the group's present state, admits the batches in order, writes them, and only then
-/// keeps [`into_state`](Self::into_state). If the store doesn't get that far, it drops the admission, and the log is
-/// unchanged.
+/// A store creates this from the group's current state, admits the batches in order, writes them, and only then keeps
+/// [`into_state`](Self::into_state). If the store doesn't get that far, it drops this value, and the log is unchanged.
 #[derive(Debug)]
 pub struct BatchAdmission {
     state: LogState,
@@ -19,7 +18,7 @@ pub struct BatchAdmission {
 }
 
 impl BatchAdmission {
-    /// Begins with the group's present state.
+    /// Begins with the group's current state.
     #[must_use]
     pub const fn new(state: LogState) -> Self {
         Self { state, fresh: Vec::new(), truncated_from: None }
@@ -31,8 +30,8 @@ impl BatchAdmission {
     ///
     /// # Errors
     ///
-    /// The outer error is that of `stored`; the inner error says that the batch doesn't fit. An error leaves the
-    /// admission half done: drop the admission.
+    /// The outer error is that of `stored`; the inner error says that the batch doesn't fit. After an error, `self` is
+    /// partly updated and must be dropped.
     pub fn admit<E>(
         &mut self,
         batch: &Batch,

@@ -1,4 +1,4 @@
-//! The changes that a core wants made durable at once.
+//! A batch of changes that the Raft core asks to make durable atomically.
 
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistTicket};
 
@@ -7,7 +7,7 @@ use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistTicket};
 /// The truncation takes effect before the entries.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// Names the group; redeemed once the batch is durable.
+    /// Identifies the group, and is exchanged for a receipt once the batch is durable.
     pub ticket: PersistTicket,
     /// The new hard state, if changed.
     pub hard_state: Option<HardState>,

@@ -7,8 +7,8 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 
 /// Marks a cause as damaged or lost stored data, which no retry restores. Its text and source are those of the cause.
 ///
-/// A member that fails with a `Damage` among its causes reports that it must be replaced. So put one into the error of your
-/// own log engine's opener if the log is corrupt, but not if it is locked, full or of a newer format.
+/// A member that fails with a `Damage` among its causes reports that it must be replaced. So when your own log engine
+/// fails to open, include one in the error if the log is corrupt, but not if it is locked, full or of a newer format.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct Damage(Cause);

@@ -1,10 +1,6 @@
-//! What the log engines share: a directory's lock, version record and watermark, and the migration between engines.
+//! Code shared by the log engines: a directory's lock, version record and watermark, and the migration between engines.
 //!
 //! This module has no stable API. Use `blockraft-log-file` or `blockraft-log-redb`, whose tests also cover it.
-//!
-//! # Dependencies
-//!
-//! Layer 2, built on `blockraft-log`.
 //!
 //! # Files
 //!

@@ -14,7 +14,7 @@ use crate::rng::SeededRng;
 use crate::state::{Anchor, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
-/// A log whose disk fails as its [`LogFaults`] say.
+/// A log whose disk fails as configured in its [`LogFaults`].
 ///
 /// After a failure, every operation returns `Poisoned`, as required of any store. For a disk that claims syncs without
 /// making them, see [`SyncBehavior::Swallowed`](crate::SyncBehavior::Swallowed).
@@ -45,7 +45,7 @@ pub struct FailingWrite {
 pub enum PersistedPart {
     /// No part.
     Nothing,
-    /// The whole write: only the answer is missing.
+    /// The whole write: only the acknowledgement is missing.
     Everything,
 }
 
@@ -62,7 +62,7 @@ struct FaultState {
     moved: Condvar,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl RefUnwindSafe for FaultState {}
 
 #[derive(Debug, Default)]
@@ -114,7 +114,7 @@ impl LogFaults {
         Self::default()
     }
 
-    /// One failing write among the next `writes_max`, drawn from `seed`: the same seed, the same failure.
+    /// Makes one of the next `writes_max` writes fail. The same `seed` gives the same failure.
     #[must_use]
     pub fn from_seed(seed: u64, writes_max: u64) -> Self {
         let mut rng = SeededRng::new(seed);
@@ -141,13 +141,13 @@ impl LogFaults {
         self.shared.switches.lock().writes
     }
 
-    /// How many writes wait in a stall at the moment.
+    /// How many writes are stalled at the moment.
     #[must_use]
     pub fn waiting(&self) -> u32 {
         self.shared.switches.lock().waiting
     }
 
-    /// Lets every write that begins from now on wait until the returned value (and every other stall) is dropped.
+    /// Stalls all new writes until the returned guard and all other guards are dropped.
     pub fn stall(&self) -> StallGuard {
         self.shared.switches.lock().stalls += 1;
         StallGuard { shared: Arc::clone(&self.shared) }

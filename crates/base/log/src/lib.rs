@@ -8,8 +8,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 1, built on `blockraft-types` alone. `blockraft-driver` owns a log; `blockraft-log-file`, `-redb` and
-//! `-rocksdb` are the durable implementations.
+//! This crate builds on `blockraft-types` and `blockraft-platform`. `blockraft-driver` owns a log;
+//! `blockraft-log-file`, `-redb` and `-rocksdb` are the durable implementations.
 //!
 //! # Example
 //!

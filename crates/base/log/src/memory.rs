@@ -22,7 +22,7 @@ pub struct MemoryDisk {
     contents: Arc<Mutex<DiskContents>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl UnwindSafe for MemoryDisk {}
 impl RefUnwindSafe for MemoryDisk {}
 
@@ -44,7 +44,7 @@ pub struct MemoryLog {
     totals: WriteTotals,
 }
 
-/// A handle to a [`MemoryDisk`], valid for a single opening.
+/// A handle to a [`MemoryDisk`], valid until the disk is opened again or loses power.
 #[derive(Clone, Debug)]
 struct DiskHandle {
     contents: Arc<Mutex<DiskContents>>,
@@ -60,9 +60,9 @@ struct DiskContents {
     /// The data that a power cut would leave, if different from `groups`.
     durable: Option<BTreeMap<GroupId, GroupLog>>,
     syncs: SyncBehavior,
-    /// The data to which a disk returns when losing its tail.
+    /// The data that `lose_tail` reverts the disk to.
     remembered: BTreeMap<GroupId, GroupLog>,
-    /// Counts openings and power cuts: a log of an earlier opening is dead.
+    /// A generation number, raised by each open and each power cut. A log from an earlier generation is fenced off.
     opening: u64,
 }
 
@@ -71,7 +71,7 @@ struct GroupLog {
     state: LogState,
     /// The entries from `state.anchor.position.index + 1` on.
     entries: VecDeque<Entry>,
-    /// Those that can't be read.
+    /// The indexes of the entries that can't be read.
     damaged: BTreeSet<LogIndex>,
 }
 
@@ -116,15 +116,15 @@ impl MemoryDisk {
         }
     }
 
-    /// Remembers the present data of the disk, for [`lose_tail`](Self::lose_tail).
+    /// Remembers the current data of the disk, for [`lose_tail`](Self::lose_tail).
     pub fn remember(&self) {
         let mut contents = self.contents.lock();
         contents.remembered = contents.groups.clone();
     }
 
-    /// Cuts the power, and returns to the data remembered last although all later writes were synced.
+    /// Cuts the power, and reverts to the data of the last `remember` call, although all later writes were synced.
     ///
-    /// Terms and votes survive, as if stored elsewhere, and the log knows of the lost end.
+    /// Terms and votes survive, as if stored elsewhere, and the log reports that it has lost its tail.
     pub fn lose_tail(&self) {
         let mut contents = self.contents.lock();
         contents.opening += 1;
@@ -333,7 +333,7 @@ impl GroupLog {
         self.state.lose_tail(last.position.index);
     }
 
-    /// How many entries stand before `index`.
+    /// The number of stored entries before `index`.
     fn offset(&self, index: LogIndex) -> usize {
         let before = index.previous().since(self.state.anchor.position.index);
         usize::try_from(before).map_or(self.entries.len(), |before| before.min(self.entries.len()))

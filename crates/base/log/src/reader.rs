@@ -7,15 +7,15 @@ use thiserror::Error;
 
 use crate::cause::Cause;
 
-/// Reads entries of the log while the writer goes on.
+/// Reads entries of the log concurrently with the writer.
 ///
 /// Any thread may call a reader, at any time. A batch is visible at the latest when its
 /// [`persist`](crate::LogStore::persist) call has returned; until then only the owner's cache is sure to have the
 /// entries. Every call sees the log at a single moment: never half of a batch, never a mixture of before and after a
 /// truncation.
 ///
-/// An implementation must never return an unverified entry, never end early because of damage, and never go on reading
-/// after a failed write: after the failure, the operating system's cache may differ from the disk.
+/// An implementation must never return an unverified entry, never end early because of damage, and never continue
+/// reading after a failed write: after the failure, the operating system's cache may differ from the disk.
 pub trait LogReader: fmt::Debug + Send + Sync + 'static {
     /// The entries from `first` up to `last` or the end of the log, contiguous, in order, verified (body and chain).
     ///
@@ -47,7 +47,7 @@ pub enum ReadError {
         group: GroupId,
         /// The first index asked for.
         first: LogIndex,
-        /// The compacted end.
+        /// The position of the last compacted entry.
         anchor: Position,
     },
     /// An entry that must exist is missing, or isn't as written. Repair the entry from a peer.
@@ -73,5 +73,5 @@ pub enum ReadError {
     Poisoned,
 }
 
-/// The size that an entry counts in [`LogReader::entries`] in addition to the body.
+/// The bytes that [`LogReader::entries`] counts for each entry in addition to its body.
 pub const ENTRY_OVERHEAD_BYTES: u64 = 64;

@@ -16,7 +16,7 @@ impl SeededRng {
         self.0.next_u64()
     }
 
-    /// A number below `bound`, which is not zero. The bias of the remainder doesn't matter here.
+    /// A number below the given limit, which must not be zero. The modulo bias doesn't matter here.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }

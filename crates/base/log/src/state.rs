@@ -1,7 +1,7 @@
-//! The state of a group's log without bodies: beginning and end, terms, configurations.
+//! The state of a group's log without the entry bodies: its first and last positions, terms and configurations.
 //!
 //! Every store keeps a state for each group and checks each change against the state before writing, so that all stores
-//! refuse the same mistakes with the same errors.
+//! refuse the same invalid changes with the same errors.
 
 use blockraft_types::{ChainDigest, Entry, EntryKind, HardState, LogIndex, LostTail, Membership, Position, Term};
 use thiserror::Error;
@@ -23,17 +23,17 @@ pub struct Anchor {
 pub struct LogState {
     /// The newest durable hard state.
     pub hard_state: HardState,
-    /// The compacted end: the position before the first remaining entry.
+    /// The position before the first remaining entry, up to which the log is compacted.
     pub anchor: Anchor,
     /// The last entry, or the anchor if no entry remains.
     pub last: Anchor,
     /// The first position of each term among the remaining entries.
     pub terms: Vec<Position>,
-    /// The configurations among the remaining entries. The log doesn't know the configuration in force at the anchor:
-    /// at birth it is in the data directory, afterwards in the state machine's snapshot.
+    /// The configurations among the remaining entries. The log doesn't know the configuration that is active at the
+    /// anchor: after bootstrap it is in the data directory, afterwards in the state machine's snapshot.
     pub memberships: Vec<(Position, Membership)>,
-    /// The lost end of the log, if the log doesn't hold those entries again. Remembered across restarts until made
-    /// good.
+    /// The durable entries that were lost from the end of the log, if the log hasn't recovered them yet. This is kept
+    /// across restarts until it has.
     pub lost_tail: Option<LostTail>,
 }
 
@@ -43,7 +43,7 @@ pub struct LogState {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum InvalidChange {
-    /// The hard state would go back: a lower term, or another vote in the same term.
+    /// The hard state would regress: a lower term, or a different vote in the same term.
     #[error("hard state {next:?} can't follow {current:?}")]
     HardStateRegressed {
         /// The log's hard state.
@@ -56,13 +56,13 @@ pub enum InvalidChange {
     TruncatesCompacted {
         /// The first index to drop.
         from: LogIndex,
-        /// The compacted end.
+        /// The position of the last compacted entry.
         anchor: Position,
     },
-    /// The entry doesn't follow the last entry: a gap, an overlap, or a term that falls.
+    /// The entry doesn't follow the last entry: a gap, an overlap, or a lower term.
     #[error("entry {position} can't follow {last}")]
     OutOfOrder {
-        /// The entry offered.
+        /// The position of the rejected entry.
         position: Position,
         /// The last entry of the log.
         last: Position,
@@ -70,7 +70,7 @@ pub enum InvalidChange {
     /// The entry's chain digest doesn't continue from the last entry.
     #[error("entry {position} doesn't continue the digest chain of {last}")]
     BreaksChain {
-        /// The entry offered.
+        /// The position of the rejected entry.
         position: Position,
         /// The last entry of the log.
         last: Position,
@@ -78,7 +78,7 @@ pub enum InvalidChange {
     /// The entry's body doesn't match the head.
     #[error("the body of entry {position} doesn't match the entry header")]
     ForeignBody {
-        /// The entry offered.
+        /// The position of the rejected entry.
         position: Position,
     },
 }
@@ -125,11 +125,11 @@ impl LogState {
         self.lost_tail.take_if(|lost| lost.is_made_good_by(term));
     }
 
-    /// Takes the next hard state.
+    /// Sets the hard state.
     ///
     /// # Errors
     ///
-    /// [`InvalidChange::HardStateRegressed`] if the term falls or the vote of a term changes.
+    /// [`InvalidChange::HardStateRegressed`] if the term decreases or the vote of a term changes.
     pub fn set_hard_state(&mut self, next: HardState) -> Result<(), InvalidChange> {
         let current = self.hard_state;
         let same_term = current.term == next.term;
@@ -168,7 +168,7 @@ impl LogState {
         self.last = last;
     }
 
-    /// Takes the next entry.
+    /// Records an appended entry.
     ///
     /// # Errors
     ///
@@ -198,7 +198,7 @@ impl LogState {
         Ok(())
     }
 
-    /// Moves the compacted end to `anchor`.
+    /// Records that the log is compacted up to and including `anchor`.
     ///
     /// # Panics
     ///

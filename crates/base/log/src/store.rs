@@ -16,26 +16,27 @@ use crate::state::{Anchor, InvalidChange, LogState};
 /// # Threads
 ///
 /// The store has one owner, which calls from one thread at a time; every call blocks until done. The owner passes *all*
-/// waiting batches, of all groups, to one [`persist`](Self::persist) call, then the next. Readers
-/// ([`reader`](Self::reader)) live on any thread. The store is closed when the store and all its readers are dropped.
+/// waiting batches, of all groups, to one [`persist`](Self::persist) call, and then collects batches for the next call.
+/// Readers ([`reader`](Self::reader)) live on any thread. The store is closed when the store and all its readers are
+/// dropped.
 ///
 /// # What an implementation must never do
 ///
 /// 1. Redeem a ticket before the batch, and all earlier batches, would survive a power cut.
 /// 2. Make part of a batch visible: hard state, truncation and entries of a batch come back together or not at all.
-/// 3. Go on after a failed write or sync. The failure is final: a repeated sync can succeed without having written
+/// 3. Continue after a failed write or sync. The failure is final: a repeated sync can succeed without having written
 ///    anything. Every later call of any kind returns `Poisoned`, and only a new process may open the log again.
-/// 4. Take damage for the end of the log, or return an entry that fails verification.
+/// 4. Mistake damage for the end of the log, or return an entry that fails verification.
 /// 5. Accept a change that doesn't fit ([`InvalidChange`]): let [`LogState`] check first.
-/// 6. Treat a log as complete when the store can know of lost entries at the end. If term and vote are intact, report
-///    the loss in [`LogState::lost_tail`], after every restart, until the log is made good; otherwise refuse to open
-///    the log.
+/// 6. Treat a log as complete when the store can detect that entries at its end were lost. If term and vote are intact,
+///    report the loss in [`LogState::lost_tail`], after every restart, until the log has recovered from the loss;
+///    otherwise refuse to open the log.
 ///
 /// # How to test an implementation
 ///
 /// Run [`suite::run`](crate::suite::run).
 pub trait LogStore: fmt::Debug + Send + 'static {
-    /// The groups with a log in the store, in the order of ids.
+    /// The groups with a log in the store, sorted by id.
     fn groups(&self) -> Vec<GroupId>;
 
     /// Creates an empty log for a new group, beginning after `anchor`.
@@ -47,7 +48,7 @@ pub trait LogStore: fmt::Debug + Send + 'static {
     /// See [`CreateGroupError`].
     fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError>;
 
-    /// The present state of a group's log, or `None` if the group has no log here.
+    /// The current state of a group's log, or `None` if the group has no log here.
     ///
     /// # Errors
     ///
@@ -65,8 +66,8 @@ pub trait LogStore: fmt::Debug + Send + 'static {
 
     /// Drops the entries up to and including `through` and returns the new anchor.
     ///
-    /// Durable on return. If `through` is compacted already, the log stays unchanged and the present anchor is
-    /// returned. The caller vouches that the node doesn't need the entries any more.
+    /// Durable on return. If `through` is compacted already, the log stays unchanged and the current anchor is
+    /// returned. The caller guarantees that the node doesn't need the entries any more.
     ///
     /// # Errors
     ///
@@ -85,11 +86,11 @@ pub trait LogStore: fmt::Debug + Send + 'static {
     /// A handle for reading entries, to be cloned and sent wherever entries are read.
     fn reader(&self) -> Arc<dyn LogReader>;
 
-    /// The writes of the store since the opening.
+    /// The store's write counters since it was opened.
     fn totals(&self) -> WriteTotals;
 }
 
-/// Counts the writes of a store since the opening, for metrics.
+/// Counts a store's writes since it was opened, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteTotals {
     /// How often the store waited for the device.
@@ -98,17 +99,17 @@ pub struct WriteTotals {
     pub bytes_written: u64,
 }
 
-/// Why a group got no log.
+/// Why a group's log wasn't created.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CreateGroupError {
-    /// The group has a log: a log is never created twice.
+    /// The group already has a log. A log is never created twice.
     #[error("this store already has a log for group {group}")]
     Exists {
         /// The group.
         group: GroupId,
     },
-    /// The write failed for good: the store is poisoned now.
+    /// The write failed permanently: the store is poisoned now.
     #[error("the log of group {group} can't be written; the store is poisoned")]
     Failed {
         /// The group.
@@ -130,7 +131,7 @@ pub enum LoadError {
     Damaged {
         /// The group.
         group: GroupId,
-        /// The place of the damage.
+        /// The index at which the damage was found.
         index: LogIndex,
         /// The kind of damage.
         what: &'static str,
@@ -166,7 +167,7 @@ pub enum PersistError {
         /// The reason.
         source: InvalidChange,
     },
-    /// The write or the sync failed for good: the store is poisoned now. Whether the batches survive a restart is
+    /// The write or the sync failed permanently: the store is poisoned now. Whether the batches survive a restart is
     /// unknown.
     #[error("the log can't be written; the store is poisoned")]
     Failed {
@@ -203,12 +204,12 @@ pub enum CompactError {
     Damaged {
         /// The group.
         group: GroupId,
-        /// The place of the damage.
+        /// The index at which the damage was found.
         index: LogIndex,
         /// The kind of damage.
         what: &'static str,
     },
-    /// The write failed for good: the store is poisoned now.
+    /// The write failed permanently: the store is poisoned now.
     #[error("the log of group {group} can't be compacted; the store is poisoned")]
     Failed {
         /// The group.
@@ -231,7 +232,7 @@ pub enum ResetError {
         /// The group.
         group: GroupId,
     },
-    /// The write failed for good: the store is poisoned now.
+    /// The write failed permanently: the store is poisoned now.
     #[error("the log of group {group} can't be reset; the store is poisoned")]
     Failed {
         /// The group.

@@ -19,7 +19,7 @@
 //! # Ok::<(), suite::Violation>(())
 //! ```
 //!
-//! The suite is deterministic: a store that fails once fails again, at the same claim and with the same message. The
+//! The suite is deterministic: a store that fails once fails again, at the same check and with the same message. The
 //! suite can't prove that a store survives a real power cut, a damaged file or a killed process; the store needs its
 //! own tests for such cases.
 
@@ -34,18 +34,18 @@ use thiserror::Error;
 
 pub use self::directory::{Directory, PowerCut, TailLoss};
 
-/// A claim of the interface that a store breaks.
+/// A requirement of the interface that a store violates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the store fails the check `{claim}`: {what}")]
 pub struct Violation {
-    /// The name of the claim.
+    /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
     pub what: String,
 }
 
-/// Checks a store against every claim of the interface, each in a fresh and empty directory, and stops at the first
-/// broken claim.
+/// Checks a store against every requirement of the interface, each in a fresh and empty directory, and stops at the
+/// first violation.
 ///
 /// # Errors
 ///
@@ -63,7 +63,7 @@ pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), Violation> {
 
 /// Checks a store by random operations alone, each seed in a fresh and empty directory.
 ///
-/// [`run`] takes the first few seeds, a campaign takes more.
+/// [`run`] uses only the first few seeds; call this function to run more.
 ///
 /// # Errors
 ///

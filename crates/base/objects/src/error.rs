@@ -1,6 +1,6 @@
 //! Why a request to an object store failed.
 
-/// What a caller can tell about a failure.
+/// The kind of an object store failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -31,7 +31,8 @@ impl ObjectError {
         Self { kind, message: message.into(), is_outage: false }
     }
 
-    /// An [`Unavailable`](ErrorKind::Unavailable) that may pass by itself, unlike a full disk or a mistyped address.
+    /// An [`Unavailable`](ErrorKind::Unavailable) error that may resolve by itself, unlike a full disk or a mistyped
+    /// address.
     pub fn outage(message: impl Into<String>) -> Self {
         Self { is_outage: true, ..Self::new(ErrorKind::Unavailable, message) }
     }

@@ -12,7 +12,8 @@ use parking_lot::Mutex;
 use crate::error::{ErrorKind, ObjectError};
 use crate::store::{ObjectInfo, ObjectStore};
 
-/// Passes requests to another store until a cut. Clones share the counters and the cut.
+/// Forwards requests to another store, and fails them from a chosen request on (the cut). Clones share the counters and
+/// the cut.
 #[derive(Clone, Debug)]
 pub struct FaultyObjects {
     inner: Arc<dyn ObjectStore>,
@@ -20,7 +21,7 @@ pub struct FaultyObjects {
 }
 
 impl FaultyObjects {
-    /// Wraps `inner`, without a cut.
+    /// Wraps `inner`. No request fails until `cut_at` is called.
     pub fn new(inner: Arc<dyn ObjectStore>) -> Self {
         Self { inner, state: Arc::default() }
     }

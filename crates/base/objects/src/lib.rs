@@ -1,7 +1,7 @@
 //! The object store interface: put, ranged get, list and delete.
 //!
-//! Layer 0. Backups are written through [`ObjectStore`]. [`MemoryObjects`] and [`FaultyObjects`] are for tests, and
-//! [`suite`] checks an implementation.
+//! Backups are written through [`ObjectStore`]. [`MemoryObjects`] and [`FaultyObjects`] are for tests, and [`suite`]
+//! checks an implementation.
 
 mod error;
 mod faulty;

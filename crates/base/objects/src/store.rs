@@ -34,7 +34,7 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
     /// Stores or replaces an object atomically. The object is durable when the call returns.
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError>;
 
-    /// Exactly the bytes of `range`, which isn't empty. The caller's range bounds the memory of a read.
+    /// Reads exactly the bytes of `range`, which must not be empty. The range limits the memory that a read uses.
     async fn get(&self, key: &str, range: Range<u64>) -> Result<Bytes, ObjectError>;
 
     /// Like [`get`](Self::get), and calls `progress` with the length of each part that arrives.
@@ -49,21 +49,23 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
         self.get(key, range).await
     }
 
-    /// All objects below `prefix`, in any order. The folder has no slash at its end; the empty folder is the whole store.
+    /// Lists all objects below `prefix`, in any order. The prefix has no trailing slash; an empty prefix lists the
+    /// whole store.
     fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>>;
 
     /// Removes an object. An absent object is no error.
     async fn delete(&self, key: &str) -> Result<(), ObjectError>;
 
-    /// Frees what interrupted puts left below `folder` and listings don't show. No put there may be under way.
+    /// Removes the leftovers of interrupted puts below the prefix, which listings don't show. No put below the prefix
+    /// may be in progress.
     async fn remove_unfinished(&self, _prefix: &str) -> Result<(), ObjectError> {
         Ok(())
     }
 
-    /// Like [`remove_unfinished`](Self::remove_unfinished), for a folder that may hold the files of others.
+    /// Like [`remove_unfinished`](Self::remove_unfinished), for a prefix that may also hold other programs' files.
     ///
-    /// A store that knows leftovers only by their names must free just those directly in `prefix` whose key `is_own`
-    /// accepts. A store that wraps another must pass the call on.
+    /// A store that recognizes leftovers only by their names must remove only those directly in `prefix` whose key
+    /// `is_own` accepts. A store that wraps another must pass the call on.
     async fn remove_unfinished_of(
         &self,
         prefix: &str,

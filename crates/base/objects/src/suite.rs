@@ -18,18 +18,18 @@ use futures::{StreamExt, TryStreamExt, future, stream};
 use crate::error::{ErrorKind, ObjectError};
 use crate::store::{ObjectInfo, ObjectStore};
 
-/// A broken claim of the [`ObjectStore`] trait.
+/// A requirement of the [`ObjectStore`] trait that a store violates.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the object store breaks the claim `{claim}`: {what}")]
 #[non_exhaustive]
 pub struct Violation {
-    /// The name of the claim.
+    /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
     pub what: String,
 }
 
-/// Checks all claims on an empty store, and leaves about a thousand small objects there.
+/// Checks all requirements on an empty store, and leaves about a thousand small objects there.
 ///
 /// # Errors
 /// The first [`Violation`].
@@ -130,5 +130,5 @@ impl From<ObjectError> for CheckFailure {
     }
 }
 
-/// The most objects in one answer of S3.
+/// The maximum number of objects in one S3 list response.
 const PAGE: usize = 1000;

@@ -1,4 +1,4 @@
-//! The suite against sound and broken stores, and the cuts of the faulty store.
+//! Runs the suite against correct and broken stores, and tests the failures that `FaultyObjects` injects.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -8,9 +8,7 @@
 //! overwrites after a restart. Do so at every start, after locking the file and before the engine reads it. A file that
 //! is synced under a temporary name and then renamed doesn't need the call.
 //!
-//! # Dependencies
-//!
-//! Layer 2. The storage adapters of blockraft call it themselves.
+//! The storage adapters of blockraft call it themselves.
 //!
 //! # Example
 //!

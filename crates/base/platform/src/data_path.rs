@@ -1,7 +1,7 @@
-//! Knows which files and directories hold the data of this process, so that a backup replaces none of them.
+//! Tracks which files and directories hold the data of this process, so that a backup replaces none of them.
 //!
-//! Whatever opens such data marks it here. A method of the store and table traits would miss every store behind a wrapper, and
-//! those of the other members in the process.
+//! Code that opens such data registers it here. A method on the store and table traits would miss stores behind a
+//! wrapper, and the stores of other members in the same process.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Marks a file or a directory as data, until it is dropped.
+/// A guard that marks a file or a directory as data until the guard is dropped.
 #[derive(Debug)]
 pub struct DataPath(u64);
 
@@ -22,7 +22,7 @@ impl DataPath {
         Self::mark_entries(path, |_| true)
     }
 
-    /// Marks those present and future entries of a directory whose name `is_data`, with all that is below them.
+    /// Marks the present and future entries of a directory whose names `is_data` accepts, with everything below them.
     ///
     /// # Errors
     /// The path can't be resolved.

@@ -59,13 +59,14 @@ fn device(path: &Path) -> io::Result<u64> {
     Ok(std::os::unix::fs::MetadataExt::dev(&path.metadata()?))
 }
 
-/// The standard library doesn't tell the volume, so all ancestors count as being on the same one.
+/// The standard library doesn't expose the volume here, so all ancestors count as being on the same one.
 #[cfg(windows)]
 const fn device(_: &Path) -> io::Result<u64> {
     Ok(0)
 }
 
-/// A directory opens only with backup semantics, and a flush needs one of the two rights to add an entry.
+/// Windows opens a directory only with backup semantics, and a flush needs the right to add either a file or a
+/// subdirectory.
 #[cfg(windows)]
 fn flush_directory(path: &Path) -> io::Result<()> {
     use std::os::windows::fs::OpenOptionsExt;

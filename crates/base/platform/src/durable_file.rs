@@ -10,9 +10,9 @@ use crate::sync_parent;
 
 /// Atomically replaces the contents of the file at `path`: after a power cut, the contents are either old or new.
 ///
-/// On Unix, owner and permissions stay the same, so that a node can read files that an administrator replaced.
-/// A new file belongs to the owner of the folder if this process may give files away, and only its owner can read and
-/// write the file.
+/// On Unix, owner and permissions stay the same, so that a node can read files that an administrator replaced. A new
+/// file belongs to the owner of the directory if this process may change the owner of files, and only its owner can
+/// read and write the file.
 ///
 /// # Errors
 /// Those of the file system; the contents are then old or new.
@@ -70,7 +70,7 @@ fn create_like(_path: &Path, unfinished: &Path) -> io::Result<File> {
     File::create_new(unfinished)
 }
 
-/// Renames a file or folder within its folder, durably.
+/// Renames a file or directory within its parent directory, durably.
 ///
 /// # Errors
 /// Those of the file system.
@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn a_new_file_belongs_to_the_owner_of_its_directory() {
         let dir = tempfile::tempdir().unwrap();
-        // Only root may give a folder away; for other users, the owner stays the same.
+        // Only root may change the owner of a directory; for other users, the owner stays the same.
         let _unless_root = chown(dir.path(), Some(65_534), Some(65_534));
         let file = dir.path().join("addresses.toml");
         replace(&file, b"first").unwrap();

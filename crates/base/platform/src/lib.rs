@@ -2,10 +2,6 @@
 //!
 //! This crate is internal to blockraft, and any release may change it.
 //!
-//! # Dependencies
-//!
-//! Layer 1, so that adapters can use it, and the deterministic crates of layers 0 and 1 can't.
-//!
 //! # Example
 //!
 //! ```

@@ -1,7 +1,7 @@
-//! A lock on a regular file, beside the lock on its directory.
+//! A lock on a regular file, in addition to the lock on its directory.
 //!
-//! NFS keeps the lock of a directory on the client, so only that of a file excludes other machines. Release 0.7.0 locks only the
-//! directory, so callers take both.
+//! NFS keeps directory locks local to the client, so only a file lock excludes other machines. Release 0.7.0 locks only
+//! the directory, so callers take both.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -16,8 +16,8 @@ pub struct LockFile(File);
 impl LockFile {
     /// Creates the file if necessary, and locks it without waiting.
     ///
-    /// Returns `None` if the file is absent and the directory is full or read-only. Nobody has the lock then, and data must
-    /// open on a full volume to be deleted.
+    /// Returns `None` if the file is absent and the directory is full or read-only. Nobody has the lock then, and a
+    /// store must open on a full volume so that data can be deleted.
     ///
     /// # Errors
     /// Somebody has the lock, or the file system failed.
@@ -30,7 +30,8 @@ impl LockFile {
         Self::lock(file, File::try_lock)
     }
 
-    /// Keeps out [`exclusive`](Self::exclusive) if the file exists, and changes nothing.
+    /// Takes a shared lock if the file exists, which makes [`exclusive`](Self::exclusive) fail. Changes nothing on the
+    /// disk.
     ///
     /// # Errors
     /// Somebody has the exclusive lock, or the file system failed.
@@ -49,7 +50,8 @@ impl LockFile {
 
 impl Drop for LockFile {
     fn drop(&mut self) {
-        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        // Unlock explicitly: a child process that is just starting holds a copy of the file descriptor, and would keep
+        // the lock.
         let _ = self.0.unlock();
     }
 }

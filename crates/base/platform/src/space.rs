@@ -1,4 +1,4 @@
-//! Measures and sets aside disk space.
+//! Measures and preallocates disk space.
 
 use std::fs::{File, Metadata};
 use std::hash::{BuildHasher, RandomState};
@@ -11,11 +11,11 @@ use std::path::Path;
 pub struct VolumeSpace {
     /// The total space.
     pub bytes: u64,
-    /// The space that this user may still take.
+    /// The free space available to this user.
     pub free_bytes: u64,
     /// The total number of inodes.
     pub inodes: u64,
-    /// The inodes that this user may still take.
+    /// The free inodes available to this user.
     pub free_inodes: u64,
     /// The unit of allocation, in bytes.
     pub unit: u64,
@@ -69,7 +69,7 @@ pub fn allocated_bytes(file: &Metadata) -> u64 {
     file.len()
 }
 
-/// Makes an empty file take `bytes` of its volume, also if that compresses or deduplicates.
+/// Allocates `bytes` of disk space to an empty file, even on a volume that compresses or deduplicates.
 ///
 /// # Errors
 /// Those of the file system. The file is then emptied again.
@@ -77,7 +77,7 @@ pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     allocate_or_write(file, bytes, fallocate)
 }
 
-/// Whether [`allocate`] has made the file take `bytes`. A file that can't be read doesn't count.
+/// Whether [`allocate`] has allocated `bytes` to the file. A file that can't be read doesn't count.
 #[must_use]
 pub fn is_allocated(path: &Path, bytes: u64) -> bool {
     let check = || {
@@ -96,11 +96,11 @@ fn allocate_or_write(file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::R
         Err(error) if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => Err(error),
         Ok(()) | Err(_) => write_noise(file, bytes),
     };
-    // A part of the space would be the last that a quota allows.
+    // Free a partial allocation, which would otherwise use up the last space that a quota allows.
     allocated.inspect_err(|_| drop(file.set_len(0)))
 }
 
-/// Windows doesn't tell how far it has compressed a file.
+/// Windows doesn't report how much it has compressed a file.
 fn has_blocks(file: &Metadata, bytes: u64) -> bool {
     cfg!(unix) && allocated_bytes(file) >= bytes
 }
@@ -119,7 +119,7 @@ fn write_noise(mut file: &File, bytes: u64) -> io::Result<()> {
         piece.truncate((end - start) as usize);
         file.write_all(&piece)?;
     }
-    // A network file system takes the space only now.
+    // A network file system allocates the space only at the sync.
     file.sync_data()
 }
 

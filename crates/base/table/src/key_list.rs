@@ -16,7 +16,7 @@ pub struct KeyList {
 }
 
 impl KeyList {
-    /// An empty list with room for `keys` keys of the usual length.
+    /// An empty list with capacity for `keys` keys of the usual length.
     #[must_use]
     pub fn with_capacity(keys: usize) -> Self {
         Self { bytes: Vec::with_capacity(keys * USUAL_KEY_BYTES), lengths: Vec::with_capacity(keys) }

@@ -35,7 +35,7 @@ pub struct MemoryTable {
     image: Arc<Mutex<TableContents>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl UnwindSafe for MemoryTable {}
 impl RefUnwindSafe for MemoryTable {}
 

@@ -5,7 +5,7 @@
 /// A page exceeds `bytes` by less than one pair, so a scan gets past a value of any size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageLimit {
-    /// The most pairs.
+    /// The maximum number of pairs.
     pub pairs: usize,
     /// The bytes of keys and values after which no further pair is read.
     pub bytes: usize,
@@ -15,7 +15,7 @@ pub struct PageLimit {
 type Pair = (Vec<u8>, Vec<u8>);
 
 impl PageLimit {
-    /// Whether a page of so many pairs and bytes is complete. More pairs may then follow it.
+    /// Whether a page with this many pairs and bytes has reached the limit. If so, more pairs may follow the page.
     #[must_use]
     pub const fn is_reached(self, pairs: usize, bytes: usize) -> bool {
         pairs >= self.pairs || bytes >= self.bytes
@@ -24,7 +24,7 @@ impl PageLimit {
     /// Collects one page, and takes no further pair from `pairs`.
     ///
     /// # Errors
-    /// The first one of `pairs`.
+    /// The first error that `pairs` yields.
     pub fn collect<E>(self, mut pairs: impl Iterator<Item = Result<Pair, E>>) -> Result<Vec<Pair>, E> {
         let mut page = Vec::new();
         let mut bytes = 0;

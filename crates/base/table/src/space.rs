@@ -1,6 +1,6 @@
 //! The disk space of a table.
 
-/// What a table knows about its volume. See [`Table::space`](crate::Table::space).
+/// The disk space figures of a table and its volume. See [`Table::space`](crate::Table::space).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TableSpace {

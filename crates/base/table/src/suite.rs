@@ -20,7 +20,7 @@
 //! ```
 //!
 //! The suite can't test killed processes or damaged files; an implementation needs its own tests for those cases. One
-//! claim runs two concurrent threads; the results of all other claims are deterministic.
+//! check runs two concurrent threads; the results of all other checks are deterministic.
 
 mod claims;
 mod directory;
@@ -29,23 +29,23 @@ use thiserror::Error;
 
 pub use directory::{Directory, PowerCut};
 
-/// A broken claim of the [`Table`](crate::table::Table) trait.
+/// A requirement of the [`Table`](crate::table::Table) trait that an implementation violates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the table fails the check `{claim}`: {what}")]
 pub struct Violation {
-    /// The name of the claim.
+    /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
     pub what: String,
 }
 
-/// Checks all claims, using a fresh and empty directory for every claim, and stops at the first violation.
+/// Checks all requirements, each in a fresh and empty directory, and stops at the first violation.
 ///
 /// # Errors
 /// The [`Violation`].
 ///
 /// # Panics
-/// If the table does.
+/// If the table panics.
 pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), Violation> {
     for (claim, check) in claims::CLAIMS {
         check(fresh().as_ref()).map_err(|what| Violation { claim, what })?;

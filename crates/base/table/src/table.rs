@@ -54,8 +54,9 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     /// Whether the batch was written is unknown.
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError>;
 
-    /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By default
-    /// never. The call itself must not wait for the disk. Another thread may make the answer wrong before the write.
+    /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By
+    /// default never. The call itself must not wait for the disk. Another thread may make the result outdated before
+    /// the write.
     fn has_memory_capacity(&self) -> bool {
         false
     }

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 /// A host and a port, `host:port`; the host is a name, an IPv4 address, or an IPv6 address in brackets.
 ///
-/// A name is looked up at each dial and not before: a peer may move, or not exist yet, when its address is configured.
+/// A name is looked up at each dial, not earlier: a peer may move, or not exist yet, when its address is configured.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeerAddress(Arc<str>);
 
@@ -70,5 +70,5 @@ fn is_port(port: &str) -> bool {
     port.bytes().all(|byte| byte.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|port| port != 0)
 }
 
-/// The longest domain name, a colon and the longest port, with room for brackets.
+/// The longest domain name, a colon and the longest port, plus two bytes for brackets.
 const ADDRESS_BYTES_MAX: usize = 253 + 1 + 5 + 2;

@@ -22,28 +22,28 @@ pub enum BulkError {
     /// The peer isn't connected, and no byte was sent; wait for `Connected`, or ask another peer.
     #[error("no connection to node {peer}")]
     NotConnected {
-        /// The target.
+        /// The destination peer.
         peer: NodeId,
     },
-    /// The peer holds as much of our unprocessed bulk as it accepts, and hasn't taken the transfer; try later.
+    /// The peer's receive buffer for this node's transfers is full, so it refused the transfer; try later.
     #[error("node {peer} has no capacity for another transfer")]
     Refused {
-        /// The target.
+        /// The destination peer.
         peer: NodeId,
     },
     /// The connection ended meanwhile: the peer has received the transfer whole or not at all.
     #[error("the connection to node {peer} ended during a transfer")]
     Lost {
-        /// The target.
+        /// The destination peer.
         peer: NodeId,
     },
-    /// The header is too large for any transport: a mistake of the caller.
+    /// The header is too large for any transport: a bug in the caller.
     #[error("a bulk header of {bytes} bytes is over the limit of {BULK_HEADER_BYTES_MAX}")]
     HeaderTooLarge {
         /// The size of the header.
         bytes: usize,
     },
-    /// The body is too large for any transport: a mistake of the caller.
+    /// The body is too large for any transport: a bug in the caller.
     #[error("a bulk body of {bytes} bytes is over the limit of {BULK_BODY_BYTES_MAX}")]
     BodyTooLarge {
         /// The size of the body.

@@ -1,6 +1,6 @@
 //! The receiving end of a bulk lane: transfers wait for their consumer, with a budget in bytes per peer.
 //!
-//! For authors of a transport: the inbox fulfils the fifth duty of [`Transport`](crate::Transport). Bytes are admitted
+//! For authors of a transport: the inbox meets requirement 5 of [`Transport`](crate::Transport). Bytes are admitted
 //! *before* the transport reads them, so that all waiting bytes are within the budget.
 
 use core::panic::RefUnwindSafe;
@@ -23,7 +23,8 @@ pub struct BulkInbox {
 
 /// The budget for buffered bulk from a peer.
 ///
-/// All connections that a node ever makes share the budget, so that a flapping peer gets no more than a steady peer.
+/// All connections of the peer, past and present, share the budget, so that a flapping peer gets no more than a steady
+/// peer.
 #[derive(Clone, Debug)]
 pub struct BulkBudget {
     inbox: Arc<BulkInboxShared>,
@@ -31,7 +32,7 @@ pub struct BulkBudget {
     budget: Arc<Semaphore>,
 }
 
-/// Room for a transfer, held until the consumer has taken it.
+/// The share of the budget reserved for one transfer, held until the consumer has taken the transfer.
 #[derive(Debug)]
 pub struct BulkSlot {
     inbox: Arc<BulkInboxShared>,
@@ -92,8 +93,8 @@ impl BulkInbox {
 impl BulkBudget {
     /// Waits until `bytes` fit into the budget, in the order of the calls.
     ///
-    /// A transfer larger than the whole budget waits until no other transfer has room. Cancel-safe; a transport stops
-    /// waiting when the connection ends.
+    /// A transfer larger than the whole budget waits until no other transfer holds any of the budget. Cancel-safe; a
+    /// transport stops waiting when the connection ends.
     pub async fn admit(&self, bytes: usize) -> BulkSlot {
         let budget = Arc::clone(&self.budget).acquire_many_owned(self.charge(bytes)).await;
         self.slot(budget.expect("a budget's semaphore is never closed"))
@@ -134,7 +135,7 @@ struct BulkInboxShared {
     peer_bytes_max: u32,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl RefUnwindSafe for BulkInboxShared {}
 
 #[derive(Debug)]

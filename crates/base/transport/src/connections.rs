@@ -1,8 +1,8 @@
-//! The connections of a node and their queues, as every transport over a network needs them.
+//! A node's connections and their queues: the bookkeeping that every network transport needs.
 //!
-//! For authors of a transport: the module fulfils the second, third and fourth duty of [`Transport`](crate::Transport).
-//! An adapter authenticates a peer, then [`open`](Connections::open)s a [`Connection`], carries frames between
-//! connection and wire until either ends, and drops the connection.
+//! For authors of a transport: the module meets requirements 2, 3 and 4 of [`Transport`](crate::Transport). An adapter
+//! authenticates a peer, then [`open`](Connections::open)s a [`Connection`], carries frames between connection and wire
+//! until either ends, and drops the connection.
 
 use core::future::poll_fn;
 use core::panic::RefUnwindSafe;
@@ -34,9 +34,9 @@ pub struct Connections<R> {
     shared: Arc<ConnectionsShared<R>>,
 }
 
-/// Bounds per peer, in bytes.
+/// Limits per peer, in bytes.
 ///
-/// Beyond a queue's bound frames are dropped; beyond the bulk bound transfers wait.
+/// Frames beyond a queue's limit are dropped; transfers beyond the bulk limit wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
     /// Frames handed to `send` and not yet on the wire.
@@ -48,14 +48,14 @@ pub struct ConnectionLimits {
 }
 
 impl Default for ConnectionLimits {
-    /// 8 MiB per bound: the bytes in flight to a follower, twice the bytes on a 10 Gbit/s link in 3 ms, and more than
-    /// one of the largest frames.
+    /// 8 MiB for each limit. That matches the bytes in flight to a follower, is twice what a 10 Gbit/s link carries in
+    /// 3 ms, and exceeds the largest frame.
     fn default() -> Self {
         Self { outgoing_bytes_max: 8 << 20, incoming_bytes_max: 8 << 20, bulk_bytes_in_flight_max: 8 << 20 }
     }
 }
 
-/// A connection, owned by the task that carries it; dropping it disconnects the peer.
+/// A connection, owned by the task that runs it; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct Connection<R> {
     shared: Arc<ConnectionsShared<R>>,
@@ -68,7 +68,8 @@ pub struct Connection<R> {
 /// Why a connection is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum OpenError {
-    /// Both ends dialled at once, and the connection dialled by the lower id stays instead.
+    /// Both ends dialled at the same time, and the connection dialled by the node with the lower id is kept instead of
+    /// this one.
     #[error("duplicate connection: keeping the one that node {dialler} dialled")]
     Settled {
         /// The node that dialled the remaining connection.
@@ -168,8 +169,8 @@ impl<R: Clone> Connections<R> {
         self.shared.inbox.receive().await
     }
 
-    /// Performs [`Transport::bulk`](crate::Transport::bulk) with the adapter's `give`, which gets the connection's
-    /// route.
+    /// Implements [`Transport::bulk`](crate::Transport::bulk). The adapter's callback `give` gets the connection's
+    /// route, and sends the transfer.
     ///
     /// The call checks sizes, waits for credit, updates the status, and fails when the connection ends. `give` resolves
     /// when the peer has received the whole transfer, and is dropped with the call.
@@ -281,7 +282,7 @@ impl<R: Clone> Connections<R> {
         }
     }
 
-    /// All peers with an address or a connection, with their routes, in the order of their ids.
+    /// All peers with an address or a connection, with their routes, sorted by id.
     #[must_use]
     pub fn peers(&self) -> Vec<(PeerStatus, Option<R>)> {
         let state = self.shared.state.lock();
@@ -319,7 +320,7 @@ impl<R> Connection<R> {
         outgoing.recv().await.map(|outgoing| outgoing.frame)
     }
 
-    /// Hands a frame from the wire to the consumer, waiting for room.
+    /// Hands a frame from the wire to the consumer, waiting for space in the queue.
     ///
     /// Cancel-safe: a dropped call delivers no frame.
     ///
@@ -344,7 +345,8 @@ impl<R> Connection<R> {
         self.ended.cancelled().await;
     }
 
-    /// Ends the connection, so that its peer can connect again. The consumer learns of that by then, or after the drop.
+    /// Ends the connection, so that its peer can connect again. The consumer is notified when the peer reconnects, or
+    /// when this value is dropped.
     pub fn close(&self) {
         let mut state = self.shared.state.lock();
         let entry = state.peers.get_mut(&self.sender.peer().node);
@@ -362,7 +364,7 @@ impl<R> Drop for Connection<R> {
     }
 }
 
-/// A transfer on its way to a peer; dropping it subtracts the bytes from the status.
+/// A transfer in flight to a peer. Dropping it subtracts its bytes from the peer's status.
 #[derive(Debug)]
 struct InFlightTransfer<R> {
     shared: Arc<ConnectionsShared<R>>,
@@ -375,7 +377,7 @@ struct InFlightTransfer<R> {
 }
 
 impl<R> InFlightTransfer<R> {
-    /// Waits until the peer's other transfers in flight leave enough room.
+    /// Waits until the transfer fits within the limit of bytes in flight to the peer.
     async fn credit(&self) -> SemaphorePermit<'_> {
         self.credit.acquire_many(self.charge).await.expect("the credit semaphore is never closed")
     }
@@ -402,7 +404,7 @@ struct ConnectionsShared<R> {
     changed: Notify,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl<R> RefUnwindSafe for ConnectionsShared<R> {}
 
 #[derive(Debug)]

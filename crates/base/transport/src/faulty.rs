@@ -1,4 +1,4 @@
-//! A transport with deliberate faults, the same for the same seed.
+//! A transport wrapper that injects faults, which are deterministic for a given seed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -19,18 +19,18 @@ use crate::send::SendError;
 use crate::status::{CertificateEnds, PeerStatus};
 use crate::transport::{Incoming, Transport};
 
-/// How often a [`Faulty`] transport makes each fault, per 1,000 calls.
+/// How often a [`Faulty`] transport injects each fault, per 1,000 calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
-    /// Frames lost although `send` answers `Ok`.
+    /// Frames lost although `send` returns `Ok`.
     pub frames_dropped_per_mille: u16,
     /// Frames sent twice.
     pub frames_duplicated_per_mille: u16,
     /// Frames held back until one to eight later frames to the same peer have overtaken them.
     pub frames_delayed_per_mille: u16,
-    /// Transfers answered with [`BulkError::Refused`] and not sent.
+    /// Transfers that fail with [`BulkError::Refused`] and aren't sent.
     pub bulks_refused_per_mille: u16,
-    /// Transfers answered with [`BulkError::Lost`], although about half of them are sent.
+    /// Transfers that fail with [`BulkError::Lost`], although about half of them are sent.
     pub bulks_lost_per_mille: u16,
 }
 
@@ -213,7 +213,8 @@ impl FaultState {
         self.rng.next_u32() % 1_000 < u32::from(per_mille)
     }
 
-    /// Counts another overtaker for every held frame to `to`, and removes frames that have waited enough.
+    /// Records that one more frame has overtaken every held frame to `to`, and removes and returns the frames that have
+    /// waited long enough.
     fn overtaken(&mut self, to: NodeId) -> Vec<Bytes> {
         let Some(held) = self.held.get_mut(&to) else { return Vec::new() };
         let mut free = Vec::new();
@@ -228,7 +229,7 @@ impl FaultState {
     }
 }
 
-/// Held frames per peer; beyond, a frame to hold is dropped.
+/// The maximum number of held frames per peer. Further frames that would be held are dropped.
 const HELD_FRAMES_MAX: usize = 64;
 
 #[cfg(test)]

@@ -18,7 +18,8 @@ use crate::transport::{Incoming, Transport};
 /// A [`Transport`] that runs the [`Hooks`] of `H`.
 pub struct Hooked<H>(pub H);
 
-/// Calls go to the inner transport by default. Versions have the defaults of [`Transport`], as in a custom transport.
+/// The calls that a test can override. By default they are forwarded to the inner transport, but the version methods
+/// have the defaults of [`Transport`], as in a custom transport.
 pub trait Hooks: Send + Sync + 'static {
     /// The wrapped transport.
     fn inner(&self) -> &dyn Transport;

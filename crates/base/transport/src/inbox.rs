@@ -1,8 +1,8 @@
-//! The receiving end of a control lane: a bounded queue per peer, with events and frames in one order.
+//! The receiving end of a control lane: a bounded queue per peer, with events and frames in a single sequence.
 //!
-//! For authors of a transport: the inbox fulfils the second and third duty of [`Transport`](crate::Transport). A
-//! connection [`open`](Inbox::open)s a [`FrameSender`] once the peer is authenticated. Dropping the sender disconnects the
-//! peer, and opening another connection of the same node ends the first.
+//! For authors of a transport: the inbox meets requirements 2 and 3 of [`Transport`](crate::Transport). A connection
+//! [`open`](Inbox::open)s a [`FrameSender`] once the peer is authenticated. Dropping the sender disconnects the peer,
+//! and opening another connection of the same node ends the first.
 
 use core::panic::RefUnwindSafe;
 use core::pin::pin;
@@ -24,7 +24,7 @@ pub struct Inbox {
     shared: Arc<InboxShared>,
 }
 
-/// A connection's right to put frames into an [`Inbox`]; dropping it disconnects the peer.
+/// The handle with which a connection puts frames into an [`Inbox`]; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct FrameSender {
     inbox: Arc<InboxShared>,
@@ -122,7 +122,7 @@ impl FrameSender {
         self.peer
     }
 
-    /// Queues a frame, waiting until the consumer has made room.
+    /// Queues a frame, waiting until there is space in the queue.
     ///
     /// Cancel-safe: a dropped call queues no frame.
     ///
@@ -135,7 +135,7 @@ impl FrameSender {
         self.queue(frame, budget)
     }
 
-    /// Queues a frame, or drops it for lack of room.
+    /// Queues a frame, or drops it if the queue is full.
     ///
     /// # Errors
     ///
@@ -187,7 +187,7 @@ struct InboxShared {
     peer_bytes_max: u32,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl RefUnwindSafe for InboxShared {}
 
 #[derive(Debug)]
@@ -233,5 +233,5 @@ impl InboxState {
     }
 }
 
-/// The cost of a frame in an inbox, beside the frame's own bytes.
+/// The bytes that an inbox counts for each frame, in addition to the frame's length.
 pub const FRAME_OVERHEAD_BYTES: u32 = 256;

@@ -6,8 +6,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 1, built on `blockraft-types` alone. The crate uses tokio's channels and locks, never the runtime. Adapters
-//! such as `blockraft-transport-quic` are in layer 2; `examples/tcp_transport.rs` is a small adapter in 150 lines.
+//! The crate builds on `blockraft-types` alone. It uses tokio's channels and locks, never the runtime. Adapters such as
+//! `blockraft-transport-quic` implement it; `examples/tcp_transport.rs` is a small adapter in 150 lines.
 //!
 //! # Example
 //!

@@ -1,7 +1,8 @@
-//! An in-process network: endpoints joined by links that a test cuts and mends.
+//! An in-process network: endpoints joined by links that a test can cut and heal.
 //!
 //! The network has no clock and no task: a frame is in the receiver's inbox when the call returns. Identities aren't
-//! proved, since all endpoints belong to the same process. The same calls in the same order give the same events.
+//! authenticated, since all endpoints belong to the same process. The same calls in the same order give the same
+//! events.
 
 pub mod endpoint;
 mod state;
@@ -51,7 +52,8 @@ impl Network {
         "in-process:1".parse().expect("a name and a port are an address")
     }
 
-    /// Makes frames from `source` to `target` vanish although both look connected; bulk in the same direction is lost.
+    /// Silently drops frames from `source` to `target`, while both still appear connected. Bulk transfers in that
+    /// direction are lost too.
     pub fn cut(&self, source: NodeId, target: NodeId) {
         self.wiring.lock().cut(source, target);
     }
@@ -61,7 +63,7 @@ impl Network {
         self.wiring.lock().heal(source, target);
     }
 
-    /// Ends the connection of two nodes, visibly for both, and keeps them apart.
+    /// Ends the connection between two nodes, so that both notice, and prevents them from reconnecting.
     pub fn disconnect(&self, one: NodeId, other: NodeId) {
         self.wiring.lock().disconnect(one, other);
     }

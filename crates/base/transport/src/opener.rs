@@ -1,4 +1,4 @@
-//! The start of a transport for a node whose identity is known only once its directory is open.
+//! Starts a transport for a node, whose identity is known only once its directory is open.
 
 use core::future::ready;
 use std::io;
@@ -32,7 +32,7 @@ pub trait TransportOpener: Send + 'static {
     fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send;
 }
 
-/// What a transport has to know about its node.
+/// The identity, address and policy that a transport needs to start.
 #[derive(Clone, Debug)]
 pub struct Binding {
     peer: Peer,

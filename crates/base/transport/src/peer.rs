@@ -1,17 +1,17 @@
-//! The proved identity of the node at the other end of a connection.
+//! The authenticated identity of the node at the other end of a connection.
 
 use blockraft_types::{BootNonce, Incarnation, NodeId};
 
-/// An authenticated peer: the member, its data directory, and the start of its process.
+/// An authenticated peer: the member, its data directory, and the run of its process.
 ///
-/// Connections of a node with unequal `boot` belong to different starts of the process: a statement of the first start
-/// proves nothing about the memory of the second.
+/// Connections of a node with different `boot` values belong to different runs of the process. What the node reported
+/// in one run says nothing about its in-memory state in another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Peer {
     /// The member's id.
     pub node: NodeId,
-    /// The member's data directory.
+    /// Identifies the member's data directory.
     pub incarnation: Incarnation,
-    /// The start of the member's process.
+    /// Identifies the current run of the member's process.
     pub boot: BootNonce,
 }

@@ -1,4 +1,4 @@
-//! A node's own reasons to refuse an authenticated peer.
+//! The policy by which a node may refuse an authenticated peer.
 
 use core::fmt::Debug;
 
@@ -6,23 +6,23 @@ use blockraft_types::{Incarnation, NodeId};
 
 use crate::peer::Peer;
 
-/// A node's own knowledge about ids, asked once per connection, on both ends.
+/// Decides whether to admit a peer, from what the node knows about its id. Called once per connection, on both ends.
 ///
 /// The handshake proves identity, never membership. An unknown id is admitted: it may belong to a member that this node
-/// hasn't heard of yet and needs to elect a leader. Implementations answer from memory, at once.
+/// hasn't heard of yet and needs to elect a leader. Implementations must decide immediately, from memory.
 ///
-/// A transport may ask from inside its own methods. So a policy never calls the transport, and needs no lock that is held
-/// during such a call.
+/// A transport may call the policy from inside its own methods. So a policy must never call the transport, or take a
+/// lock that is held during such a call.
 pub trait IdentityPolicy: Debug + Send + Sync + 'static {
-    /// Judges a peer that has proved its identity.
+    /// Decides whether to admit a peer that has proved its identity.
     ///
     /// # Errors
     ///
     /// [`IdentityRefusal`] closes the connection and names the reason to the other end.
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal>;
 
-    /// Judges an admitted `newcomer` that connected while `running`, another process with the same id and incarnation,
-    /// was connected. `running` has responded since, so this is no restart: one of the two is a copy.
+    /// Decides whether to keep an admitted `newcomer` that connected while `running`, another process with the same id
+    /// and incarnation, was connected. `running` has responded since, so this is no restart: one of the two is a copy.
     ///
     /// By default the newcomer replaces the other process.
     ///
@@ -37,7 +37,7 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
 
     /// Reports that `node` has refused this node's identity after a dial.
     ///
-    /// The identity of `node` is proved. The transport dials `node` again until the address is taken back.
+    /// The identity of `node` is authenticated. The transport dials `node` again until its address is removed.
     ///
     /// A report of a removal stops this node's writes. Report it only if this node has dialled `node` at the address that
     /// it was given, and again after every such dial.
@@ -52,7 +52,7 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     }
 }
 
-/// Why a proved identity isn't enough.
+/// Why an authenticated peer is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum IdentityRefusal {
     /// The id is known with another incarnation: its directory was wiped, or copied from an older certificate.

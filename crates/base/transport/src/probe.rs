@@ -1,4 +1,4 @@
-//! Who responds at an address.
+//! The result of probing which node responds at an address.
 
 use blockraft_types::{Incarnation, NodeId};
 

@@ -7,23 +7,23 @@ use crate::limits::FRAME_BYTES_MAX;
 
 /// Why a frame was dropped.
 ///
-/// No part of the frame was sent; the protocol above repeats messages that still matter.
+/// No part of the frame was sent; the protocol above the transport resends messages that still matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum SendError {
     /// The peer isn't connected; wait for `Connected`.
     #[error("no connection to node {peer}")]
     NotConnected {
-        /// The target.
+        /// The destination peer.
         peer: NodeId,
     },
     /// The peer takes frames more slowly than the caller sends; send less, later.
     #[error("the control queue to node {peer} is full")]
     QueueFull {
-        /// The target.
+        /// The destination peer.
         peer: NodeId,
     },
-    /// The frame is too large for any transport: a mistake of the caller.
+    /// The frame is too large for any transport: a bug in the caller.
     #[error("a control frame of {bytes} bytes is over the limit of {FRAME_BYTES_MAX}")]
     TooLarge {
         /// The size of the frame.

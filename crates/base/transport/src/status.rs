@@ -20,13 +20,13 @@ pub struct PeerStatus {
     pub connected: Option<Peer>,
     /// Frames accepted for sending.
     pub frames_sent: u64,
-    /// Frames dropped for lack of a connection or of room in the queue.
+    /// Frames dropped because there was no connection, or the queue was full.
     pub frames_dropped: u64,
     /// Bytes of started bulk transfers, until arrival or failure.
     pub bulk_bytes_in_flight: u64,
     /// Bulk transfers received whole by the peer.
     pub bulks_sent: u64,
-    /// Bulk transfers refused by the peer for lack of room.
+    /// Bulk transfers that the peer refused because its buffer was full.
     pub bulks_refused: u64,
     /// The network path, if the transport can measure it.
     pub path: Option<PathStatus>,
@@ -41,11 +41,11 @@ pub struct PathStatus {
     pub mtu_bytes: u16,
 }
 
-/// The last moments of certificates, each as the time since the beginning of 1970 (UTC).
+/// The expiry times of certificates, each as the time since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CertificateEnds {
-    /// The end of the node's own certificate.
+    /// When the node's own certificate expires.
     pub node: Duration,
-    /// The end of the certificate of the cluster's authority.
+    /// When the certificate of the cluster's certificate authority expires.
     pub authority: Duration,
 }

@@ -1,6 +1,6 @@
 //! Frames on a byte stream, for transports over TCP, Unix sockets or pipes.
 //!
-//! A frame follows its length, which takes four bytes.
+//! Each frame has a four-byte length prefix.
 
 use core::future::poll_fn;
 use core::pin::pin;
@@ -84,5 +84,5 @@ pub async fn carry_frames<R>(
     .await
 }
 
-/// The largest frame that is copied behind its length; longer frames are written after it.
+/// The largest frame that is copied into one buffer with its length prefix. Longer frames are written separately.
 const COPIED_BYTES_MAX: usize = 16 << 10;

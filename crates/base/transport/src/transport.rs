@@ -1,4 +1,4 @@
-//! The seam to the network, with the duties of an implementation.
+//! The network trait, with the requirements for an implementation.
 
 use core::fmt::Debug;
 
@@ -18,9 +18,9 @@ use crate::status::{CertificateEnds, PeerStatus};
 ///
 /// The *control lane* ([`send`](Self::send), [`receive`](Self::receive)) is for urgent messages: a frame is delivered
 /// now or dropped. The *bulk lane* ([`bulk`](Self::bulk), [`receive_bulk`](Self::receive_bulk)) is for large data, and
-/// waits for credit. An implementation knows neither terms nor retries.
+/// waits for credit. An implementation knows nothing about Raft terms, and never retries.
 ///
-/// # Duties of an implementation
+/// # Requirements for an implementation
 ///
 /// 1. A node is reported as a [`Peer`] only after it has proved that identity (or the transport says on its crate page
 ///    that the network is trusted).
@@ -41,7 +41,7 @@ use crate::status::{CertificateEnds, PeerStatus};
 /// Any task or thread may call any method. `receive` and `receive_bulk` are meant for a single consumer; with several
 /// consumers, a value goes to only one of them.
 ///
-/// The [`suite`](crate::suite) checks all duties but the first.
+/// The [`suite`](crate::suite) checks all requirements but the first.
 #[async_trait]
 pub trait Transport: Send + Sync + Debug + 'static {
     /// Queues a frame on the control lane of `to`, or drops it, at once.
@@ -56,8 +56,8 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// Sends a transfer on the bulk lane of `to` and resolves when the peer's transport has received it whole.
     ///
     /// The call waits for credit while too many bytes are in flight to the peer, for as long as the peer's consumer is
-    /// slow, so put a deadline around it. Transfers keep no order among each other. A received transfer is not yet
-    /// processed, let alone durable: only the peer's own answer confirms that.
+    /// slow, so put a deadline around it. Transfers may arrive in any order. A received transfer is not yet processed,
+    /// let alone durable: only the peer's own response confirms that.
     ///
     /// Cancellation: dropping the future gives the credit back; the transfer has then arrived whole or never will.
     ///
@@ -80,7 +80,7 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// address.
     fn set_peer(&self, node: NodeId, address: Option<PeerAddress>);
 
-    /// All peers with an address or a connection, in the order of their ids.
+    /// All peers with an address or a connection, sorted by id.
     fn peers(&self) -> Vec<PeerStatus>;
 
     /// The newest version of the messages above the transport that both this node and `peer` speak.
@@ -100,7 +100,7 @@ pub trait Transport: Send + Sync + Debug + 'static {
 
     /// About how many bytes have reached `peer` on the bulk lane, including parts of unfinished transfers.
     ///
-    /// Only growth has a meaning: the count may start anew with each connection. With the default of 0, clients don't
+    /// Only increases are meaningful: the count may restart with each connection. With the default of 0, clients don't
     /// wait beyond their time limit for a slow transfer between nodes.
     fn bulk_bytes_delivered(&self, _peer: NodeId) -> u64 {
         0
@@ -123,20 +123,21 @@ pub trait Transport: Send + Sync + Debug + 'static {
 
     /// Finds out who responds at `address`, within a bounded time, and without affecting any connection.
     ///
-    /// A node asks before it records a new address for a member. A wrapper passes the call through.
+    /// A node calls this before it records a new address for a member. A wrapper passes the call through.
     async fn probe(&self, _address: &PeerAddress) -> Probe {
         Probe::Unsupported
     }
 
-    /// The last moments of the certificates by which peers know this node; `None` for a transport without certificates.
+    /// The expiry times of the certificates that authenticate this node to its peers; `None` for a transport without
+    /// certificates.
     fn certificate_ends(&self) -> Option<CertificateEnds> {
         None
     }
 
     /// Ends all connections, in a bounded time.
     ///
-    /// Afterwards `send` and `bulk` answer `Closed` and the receivers `None`; frames and transfers not taken by then
-    /// are dropped. Closing twice is fine.
+    /// Afterwards `send` and `bulk` return `Closed`, and the receive methods return `None`; frames and transfers not
+    /// taken by then are dropped. Closing twice is fine.
     async fn close(&self);
 }
 

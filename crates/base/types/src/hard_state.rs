@@ -10,6 +10,6 @@ use crate::position::Term;
 pub struct HardState {
     /// The latest term seen by the member; never decreases.
     pub term: Term,
-    /// The candidate with the member's vote in `term`; cleared only when the term grows.
+    /// The candidate that the member voted for in `term`; cleared only when the term increases.
     pub voted_for: Option<NodeId>,
 }

@@ -6,43 +6,45 @@ use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// A member of a cluster, for ever: ids are never reused, not even after a removal.
+/// The permanent id of a cluster member. Ids are never reused, not even after a removal.
 ///
-/// Zero is not a node; constructors that read configuration refuse it.
+/// Zero is not a valid id; constructors that read configuration refuse it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// A Raft group inside a cluster.
+/// The id of a Raft group inside a cluster.
 ///
 /// All groups of a node share the log store and the transport.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u32);
 
-/// A cluster: 16 random bytes drawn by `init`, so that nodes of different clusters are never confused.
+/// The id of a cluster: 16 random bytes drawn by `init`, so that nodes of different clusters are never confused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClusterId([u8; 16]);
 
-/// A formatted data directory: 16 random bytes drawn when the directory was created.
+/// The id of a formatted data directory: 16 random bytes drawn when the directory was created.
 ///
 /// A node whose directory was wiped comes back with another incarnation and isn't a member any more: the node has
 /// forgotten its votes, and must not vote again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation([u8; 16]);
 
-/// A start of a process: a random number drawn at boot, to reject late answers to questions of an earlier process.
+/// Identifies one run of a process: a random number drawn at boot, used to reject late responses to the requests of an
+/// earlier run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BootNonce(pub u64);
 
-/// The ticket of a question to another node, so that the answer reaches only the process that asked.
+/// Identifies a request to another node, so that only the process that sent the request accepts the response.
 ///
-/// A counter alone isn't enough: a late answer to ticket 5 of the last boot would confirm ticket 5 of the current boot.
+/// A counter alone isn't enough: a late response to ticket 5 of the last boot would be taken for the response to ticket
+/// 5 of the current boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RemoteTicket {
-    /// The asking data directory.
+    /// The requester's data directory.
     pub incarnation: Incarnation,
-    /// The asking process.
+    /// The run of the requester's process.
     pub boot: BootNonce,
-    /// The number of the question in the process.
+    /// The number of the request within that run.
     pub counter: u64,
 }
 

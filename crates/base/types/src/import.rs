@@ -1,7 +1,7 @@
 //! The identifiers of imports.
 //!
-//! A client that brings in a graph of blocks first opens an import through the log. While an import is open, no garbage
-//! is collected, so blocks found in the store remain until a pin holds them.
+//! A client that uploads a DAG first opens an import through the log. While an import is open, no garbage is collected,
+//! so blocks found in the store remain until a pin holds them.
 
 use core::fmt;
 

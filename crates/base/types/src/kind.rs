@@ -13,6 +13,6 @@ pub enum EntryKind {
     Blank,
     /// A body for the state machine.
     Command,
-    /// A configuration, in force from the moment of its append. The body is empty.
+    /// A configuration, which takes effect as soon as it is appended. The body is empty.
     Membership(Box<Membership>),
 }

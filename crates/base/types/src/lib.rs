@@ -14,7 +14,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 0. Every crate may depend on this crate, which depends only on `serde`, `bytes` and a hash function.
+//! Every crate may depend on this crate, which needs no other crate of blockraft.
 //!
 //! # Example
 //!

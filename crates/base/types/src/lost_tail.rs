@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::position::{LogIndex, Term};
 
-/// The loss of durable entries from the end of a log, while term and vote remain: the disk lied, or a file was
-/// truncated.
+/// The loss of durable entries from the end of a log, while term and vote remain: the disk ignored a sync, or a file
+/// was truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LostTail {
     /// The latest term seen by the member when the loss was noticed. Every message of the member about the lost entries
@@ -16,7 +16,7 @@ pub struct LostTail {
 }
 
 impl LostTail {
-    /// Whether a log with an entry of `term` holds all lost entries still needed.
+    /// Whether a log with an entry of `term` has recovered all lost entries that are still needed.
     ///
     /// This is the case if `term` is later than every term in which the member sent messages about the lost entries.
     /// The module `recovery` of `blockraft-core` explains why.

@@ -22,7 +22,7 @@ pub struct Membership {
     pub voters: BTreeMap<NodeId, Incarnation>,
     /// The voters of the configuration being left; empty unless joint.
     pub outgoing: BTreeMap<NodeId, Incarnation>,
-    /// Members that receive the log and answer vote requests, but are not counted.
+    /// Members that receive the log and respond to vote requests, but don't count towards a quorum.
     pub learners: BTreeMap<NodeId, Incarnation>,
     /// The highest removed id. Ids are assigned in ascending order and never reused, so a non-member with this id or a
     /// lower id was removed, or can never become a member.
@@ -39,7 +39,7 @@ impl Membership {
         Self { voters: voters.into_iter().collect(), ..Self::default() }
     }
 
-    /// Whether a change of members is under way.
+    /// Whether a membership change is in progress.
     #[must_use]
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
@@ -66,7 +66,7 @@ impl Membership {
         NodeId(highest.max().map_or(1, |highest| highest.0.saturating_add(1)))
     }
 
-    /// Every member once, in the order of ids.
+    /// Every member once, sorted by id.
     pub fn members(&self) -> impl Iterator<Item = (NodeId, Incarnation)> + '_ {
         let mut all: BTreeMap<NodeId, Incarnation> = self.learners.clone();
         all.extend(&self.outgoing);
@@ -161,5 +161,5 @@ fn take_u64(rest: &mut &[u8]) -> Result<u64, DecodeMembershipError> {
 /// The longest address of a member, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 261;
 
-/// The most members of a group, learners included.
+/// The maximum number of members of a group, learners included.
 pub const MEMBERS_MAX: usize = 16;

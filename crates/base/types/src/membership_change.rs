@@ -12,7 +12,7 @@ use crate::position::LogIndex;
 
 /// A change of a group's configuration (Raft paper, section 6; thesis, chapter 4).
 ///
-/// Every change is safe to repeat: a change already in force is answered as successful and has no effect.
+/// Every change is safe to repeat: a change that is already in effect succeeds and changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum MembershipChange {
     /// Adds a node as a learner, which receives the log but isn't counted. An existing member keeps its role, and gets
@@ -55,14 +55,14 @@ pub enum ChangeRefusal {
         /// The intended leader.
         to: NodeId,
     },
-    /// The leader hasn't committed an entry of its term yet, and can't know which configuration is in force on other
+    /// The leader hasn't committed an entry of its term yet, and can't know which configuration is active on other
     /// members.
     #[error("the leader has not committed an entry of its term yet")]
     TermNotSettled,
     /// Another change is in progress; only one change at a time is possible.
     #[error("another change, begun at entry {index}, is under way")]
     InProgress {
-        /// The latest entry of the other change.
+        /// The index of the other change's latest entry.
         index: LogIndex,
     },
     /// The id is a member under another incarnation.
@@ -113,7 +113,7 @@ pub enum ChangeRefusal {
     /// The group has the maximum number of members.
     #[error("a group has at most {MEMBERS_MAX} members")]
     TooManyMembers,
-    /// No majority of the voters before or after the change answers now, so the change could not be completed.
+    /// A majority of the old or of the new voters isn't responding, so the change could not be completed.
     #[error("a majority of the voters before or after the change is not responding")]
     QuorumSilent,
     /// No change is in progress.
@@ -122,7 +122,7 @@ pub enum ChangeRefusal {
     /// The change was based on another configuration than the current one, and might undo a later change.
     #[error("the membership was changed meanwhile, at entry {index}")]
     Outdated {
-        /// The entry with the current configuration.
+        /// The index of the entry with the current configuration.
         index: LogIndex,
     },
 }

@@ -16,21 +16,21 @@ use crate::position::{LogIndex, Position, Term};
 pub enum Message {
     /// A (pre-)candidate asks for a vote.
     RequestVote(RequestVote),
-    /// The answer to [`RequestVote`].
+    /// The response to [`RequestVote`].
     RequestVoteReply(RequestVoteReply),
     /// A leader sends entries, or probes with none.
     AppendEntries(AppendEntries),
-    /// The answer to [`AppendEntries`].
+    /// The response to [`AppendEntries`].
     AppendEntriesReply(AppendEntriesReply),
     /// A leader reports that it is alive.
     Heartbeat(Heartbeat),
-    /// The answer to [`Heartbeat`].
+    /// The response to [`Heartbeat`].
     HeartbeatReply(HeartbeatReply),
     /// A leader asks a caught-up member to campaign at once.
     TimeoutNow(TimeoutNow),
     /// A leader offers a snapshot because it can't send the missing entries any more.
     InstallSnapshot(InstallSnapshot),
-    /// The answer to [`InstallSnapshot`], once the follower has caught up to the snapshot.
+    /// The response to [`InstallSnapshot`], once the follower has caught up to the snapshot.
     InstallSnapshotReply(InstallSnapshotReply),
 }
 
@@ -46,13 +46,13 @@ pub enum Ballot {
 /// Why a member campaigns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CampaignReason {
-    /// No leader was heard for an election timeout. Members in contact with a leader refuse.
+    /// The member hasn't heard from a leader for an election timeout. Members in contact with a leader refuse.
     Timeout,
-    /// The leader asked for the campaign with [`TimeoutNow`]; members answer even while in contact with the leader.
+    /// The leader asked for the campaign with [`TimeoutNow`]; members vote even while in contact with the leader.
     Transfer,
 }
 
-/// The number of a campaign since the candidate's start, so that late answers can't count for a newer campaign.
+/// The number of a campaign since the candidate's start, so that late responses can't count for a newer campaign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CampaignId(pub u64);
 
@@ -80,7 +80,7 @@ pub enum VoteVerdict {
     Refused,
 }
 
-/// The answer to [`RequestVote`].
+/// The response to [`RequestVote`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RequestVoteReply {
     /// The requested term if the vote is granted; otherwise the voter's own term, which may be higher or lower.
@@ -89,13 +89,13 @@ pub struct RequestVoteReply {
     pub ballot: Ballot,
     /// The campaign of the request.
     pub campaign: CampaignId,
-    /// The answer.
+    /// Whether the vote is granted.
     pub verdict: VoteVerdict,
 }
 
 /// The number of a replication stream from a leader to a follower.
 ///
-/// The leader increments the number when it returns to probing, so that answers to earlier messages can't change the
+/// The leader increments the number when it returns to probing, so that responses to earlier messages can't change the
 /// follower's progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StreamEpoch(pub u64);
@@ -133,7 +133,7 @@ pub struct ConflictHint {
 /// The result of an [`AppendEntries`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AppendVerdict {
-    /// The follower's log agrees with the leader's up to here, durably. Cumulative within a stream.
+    /// The follower's log agrees with the leader's up to `match_index`, durably. Cumulative within a stream.
     Matched {
         /// `prev.index` plus the number of entries in the request, never the follower's own last index.
         match_index: LogIndex,
@@ -147,20 +147,20 @@ pub enum AppendVerdict {
     },
 }
 
-/// The answer to [`AppendEntries`].
+/// The response to [`AppendEntries`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AppendEntriesReply {
     /// The follower's term; higher than the request's when the sender is a former leader.
     pub term: Term,
     /// The stream of the request.
     pub stream: StreamEpoch,
-    /// The answer.
+    /// Whether the logs match.
     pub verdict: AppendVerdict,
 }
 
 /// The number of a leader's confirmation round in its term.
 ///
-/// An answer confirms the named round and all earlier rounds, never a later round (thesis 6.4).
+/// A response confirms the named round and all earlier rounds, never a later round (thesis 6.4).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReadRound(pub u64);
 
@@ -180,7 +180,7 @@ pub struct Heartbeat {
     pub held_by_all: LogIndex,
 }
 
-/// The answer to [`Heartbeat`].
+/// The response to [`Heartbeat`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HeartbeatReply {
     /// The follower's term.
@@ -205,7 +205,7 @@ pub struct TimeoutNow {
 
 /// InstallSnapshot (Raft paper, section 7) as an offer.
 ///
-/// The state is far too large for a message, so the follower fetches the state separately and answers when it is
+/// The state is far too large for a message, so the follower fetches the state separately and responds when it is
 /// durable. Repeated with every heartbeat until then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct InstallSnapshot {
@@ -220,7 +220,7 @@ pub struct InstallSnapshot {
     pub least_chain: ChainDigest,
 }
 
-/// The answer to [`InstallSnapshot`].
+/// The response to [`InstallSnapshot`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct InstallSnapshotReply {
     /// The follower's term; higher than the request's when the sender is a former leader.

@@ -1,7 +1,7 @@
 //! The proof that a batch is durable: the log store takes a ticket and returns a receipt.
 //!
-//! "Persist before reply" is a type here, not a comment: data that must wait for the disk is sealed, and the seal opens
-//! only with the receipt returned by redeeming the batch's ticket.
+//! The types enforce "persist before reply": data that must wait for the disk is sealed, and the seal opens only with
+//! the receipt returned by redeeming the batch's ticket.
 
 use serde::{Deserialize, Serialize};
 

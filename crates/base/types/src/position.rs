@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Term(pub u64);
 
-/// The index of an entry in the log, starting at 1; zero is the place before the first entry.
+/// The index of an entry in the log, starting at 1; zero is the index before the first entry.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogIndex(pub u64);
 
@@ -37,7 +37,7 @@ impl Term {
 }
 
 impl LogIndex {
-    /// The place before the first entry.
+    /// The index before the first entry.
     pub const ZERO: Self = Self(0);
 
     /// The next index, saturating like [`Term::next`].

@@ -1,10 +1,10 @@
-//! The turns of a session, as tracked by the client.
+//! Assigns the request ids of a session on the client.
 
 use alloc::collections::BTreeSet;
 
 use crate::session::{PENDING_COMMANDS_MAX, RequestId, Sequence, SessionId};
 
-/// Numbers the commands of a session and tracks the unanswered commands.
+/// Numbers the commands of a session and tracks those that still wait for a response.
 ///
 /// # Examples
 /// ```
@@ -28,7 +28,7 @@ pub struct RequestSequencer {
 }
 
 impl RequestSequencer {
-    /// Creates the turns of a newly opened session.
+    /// Creates the sequencer of a newly opened session.
     #[must_use]
     pub const fn new(session: SessionId) -> Self {
         Self { session, next: Sequence(1), open: BTreeSet::new() }
@@ -42,8 +42,8 @@ impl RequestSequencer {
 
     /// Begins a batch of `commands`, at least one, and returns the number of the first.
     ///
-    /// Returns `None` if more than [`PENDING_COMMANDS_MAX`] numbers would lie between the first unanswered command and the
-    /// end of the batch; so no longer batch ever begins.
+    /// Returns `None` if more than [`PENDING_COMMANDS_MAX`] numbers would lie between the first pending command and the
+    /// end of the batch. A batch longer than that limit can therefore never begin.
     #[must_use]
     pub fn begin(&mut self, commands: u64) -> Option<Sequence> {
         let end = self.next.plus(commands.max(1));
@@ -55,9 +55,10 @@ impl RequestSequencer {
         Some(first)
     }
 
-    /// The turn of the first command of an open batch, for sending now.
+    /// The request id of the first command of an open batch, for sending now.
     ///
-    /// The batch may be sent repeatedly; call this function each time to report the latest answers.
+    /// The batch may be sent repeatedly; call this function each time so that the id reports which responses have
+    /// arrived since.
     #[must_use]
     pub fn request_id(&self, first: Sequence) -> RequestId {
         RequestId { session: self.session, sequence: first, first_unanswered: self.first_pending().min(first) }
@@ -65,7 +66,8 @@ impl RequestSequencer {
 
     /// Ends a batch: the outcomes are known or not wanted any more.
     ///
-    /// Once a later command of the session is executed, commands of the batch not executed by then never will be.
+    /// Once a later command of the session is executed, any command of this batch that hasn't been executed yet never
+    /// will be.
     pub fn end(&mut self, first: Sequence) {
         self.open.remove(&first);
     }

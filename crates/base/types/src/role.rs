@@ -12,7 +12,7 @@ pub enum Role {
     Learner,
     /// A voter that accepts entries from a leader.
     Follower,
-    /// A voter that checks its chances before starting a disruptive election.
+    /// A voter that checks whether it could win before it starts a disruptive election.
     PreCandidate,
     /// A voter that asks for votes in a new term.
     Candidate,

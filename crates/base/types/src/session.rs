@@ -1,7 +1,7 @@
-//! Client sessions (Raft thesis, section 6.3): their identifiers, and the turns of their commands.
+//! Client sessions (Raft thesis, section 6.3): their identifiers, and the request ids of their commands.
 //!
-//! A command repeated with the same turn is executed once, however often the log contains the command. Every repetition
-//! is answered with the outcome of the first execution.
+//! A command repeated with the same request id is executed once, however often the log contains the command. Every
+//! repetition returns the outcome of the first execution.
 
 use core::fmt;
 
@@ -39,7 +39,7 @@ pub struct RequestId {
 }
 
 impl Sequence {
-    /// The number `further` on.
+    /// This number plus `further`.
     ///
     /// Saturates: no client counts that far, and a hostile `u64::MAX` must not wrap.
     #[must_use]
@@ -55,7 +55,7 @@ impl Sequence {
 }
 
 impl RequestId {
-    /// The turn of the command `further` places later in the same batch.
+    /// The request id of the command that comes `further` commands later in the same batch.
     #[must_use]
     pub const fn plus(self, further: u64) -> Self {
         Self { sequence: self.sequence.plus(further), ..self }
@@ -86,6 +86,6 @@ impl fmt::Debug for Sequence {
     }
 }
 
-/// The most commands from the first unanswered command of a session to the latest; a replica keeps no more outcomes per
-/// session.
+/// The maximum number of commands from a session's first pending command to its latest. A replica keeps at most this
+/// many outcomes per session.
 pub const PENDING_COMMANDS_MAX: u64 = 4_096;

@@ -147,7 +147,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
             return Err(failure);
         }
     };
-    // The pins come first: whoever reads the output may close the pipe after a line.
+    // Pin before printing, because the reader of the output may close the pipe after the first line.
     let exit = match session {
         Some(session) => session.pin(&roots, output).await,
         None => Exit::Done,
@@ -303,7 +303,7 @@ fn parse_pin_name(text: &str) -> Result<String, String> {
     fits.then(|| text.to_owned()).ok_or_else(|| format!("a pin name has 1 to {NAME_BYTES_MAX} bytes"))
 }
 
-/// The arguments that make no pin, or leave the pin to a reference.
+/// The arguments with which `add` creates no pin of its own: either nothing is pinned, or a reference owns the pin.
 const WITHOUT_OWN_PIN: [&str; 4] = ["only_hash", "no_pin", "reference", "keep"];
 
 const AFTER_HELP: &str = "\

@@ -47,7 +47,7 @@ pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Resu
     Ok(Exit::Done)
 }
 
-/// Returns the root before, and the new one.
+/// Returns the previous root and the new one.
 async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), CommandError> {
     let root = checked_root(client, root).await.map_err(|error| file_failure("preparing the new root", &error))?;
     for _ in 0..ATTEMPTS_MAX {

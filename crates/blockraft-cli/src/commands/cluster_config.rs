@@ -75,7 +75,7 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
 
 async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let value = if is_denylist(key) { read_list(value)? } else { value.to_owned() };
-    // A failed download or an unset variable of the shell must not lift all denials, or end all sites.
+    // A failed download or an unset shell variable must not clear a denylist, or remove all sites.
     if value.trim().is_empty() {
         let hint = format!("`blockraft config unset {key}` removes the cluster's value");
         return Err(CommandError::usage("the value is empty").hint(hint));
@@ -120,7 +120,7 @@ fn warn_of_lifted_takedowns(lifted: Option<usize>, advice: &str, output: &Output
 }
 
 async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, output: &Output) {
-    // Only an exception depends on the rest of the list, which may be large.
+    // Only exception rules depend on the rest of the list, so the possibly large list is read only for them.
     let list = if rules.contains("!/ipfs/") { current_denylist(client, key).await.ok().flatten() } else { None };
     for warning in list.unwrap_or_default().warnings(rules) {
         output.warn(warning);
@@ -160,7 +160,7 @@ pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String
 }
 
 fn read_list(typed: &str) -> Result<String, CommandError> {
-    // UTF-16 takes twice the room.
+    // UTF-16 input takes twice as many bytes.
     let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
     let failed = |source: &dyn Display, error: io::Error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
@@ -189,7 +189,7 @@ async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, 
 async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
-        // Whoever replaces the unreadable list needs these rules.
+        // The operator needs the appended rules in order to replace the unreadable list.
         for rule in appended_rules(client, key).await.unwrap_or_default().lines() {
             output.remark(format_args!("appended rule: {}", blockraft_input::escape::escaped(rule)));
         }

@@ -10,7 +10,7 @@ use crate::connection::ConnectionArguments;
 use crate::output::Output;
 use crate::size;
 
-/// Prints remarks at intervals until `waiting` ends.
+/// Prints remarks at intervals until `waiting` completes.
 pub(super) async fn report_during<T>(
     waiting: impl Future<Output = T>,
     connection: &ConnectionArguments,
@@ -22,7 +22,7 @@ pub(super) async fn report_during<T>(
     }
 }
 
-/// Never ends.
+/// Never returns.
 async fn report<T>(connection: &ConnectionArguments, output: &Output) -> T {
     loop {
         sleep(REPORT_PERIOD).await;

@@ -82,7 +82,7 @@ async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, Co
     let attempt = format!("getting {}", escaped(&arguments.path));
     let value = find(&arguments.consistency.access(&client), arguments.path, &attempt).await?;
     let json = dag_json::encode(&value).map_err(|error| CommandError::failed(&attempt, &error))?;
-    // Programs get the canonical bytes, since a CID depends on them.
+    // Output for programs uses the canonical bytes, since a CID depends on them.
     let json =
         if std::io::stdout().is_terminal() { visible_json(&String::from_utf8_lossy(&json)).into_bytes() } else { json };
     // With and without --json: dag-json is a JSON value in one line.
@@ -107,7 +107,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
         let resolved = value
             .resolve(&steps)
             .map_err(|error| CommandError::new(Exit::Absent, format!("{attempt}: {}", causes(&error))))?;
-        // A path that ends at a link means the linked block. The root itself is no link.
+        // A path that ends at a link refers to the linked block. The root itself doesn't count as a link.
         match resolved.value.as_link() {
             Some(link) if !steps.is_empty() => {
                 names = names.split_off(names.len() - resolved.rest.len());
@@ -151,7 +151,7 @@ async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
-/// Reads one value. No block is longer than the limit, and hardly any text of a value.
+/// Reads one value. The input limit exceeds the size of any block, and of nearly any value's text form.
 fn input(file: &Path, codec: Codec) -> std::io::Result<Vec<u8>> {
     let reader: Box<dyn Read> =
         if file == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(file)?) };

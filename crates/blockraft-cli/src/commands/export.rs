@@ -63,7 +63,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     Ok(Exit::Done)
 }
 
-/// Small blocks share a write.
+/// Small blocks are combined into one write.
 const BUFFER_BYTES: usize = 1 << 20;
 
 const AFTER_HELP: &str = "\

@@ -68,7 +68,7 @@ pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Resul
     Ok(exit)
 }
 
-/// The content of an entry. A raw block is a file as long as the entry says, and isn't read.
+/// Examines the content of an entry. A raw block isn't read: it is a file with the size given in the entry.
 async fn look(access: &ClientAccess, entry: &Entry) -> Result<Content, OpenError> {
     match entry.cid.codec() {
         Codec::RAW => Ok(Content::File { bytes: entry.total_size }),
@@ -115,7 +115,7 @@ fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output
     Ok(exit)
 }
 
-/// How many entries are looked at together.
+/// How many entries are examined concurrently.
 const ENTRIES_AT_ONCE: usize = 32;
 
 const AFTER_HELP: &str = "\

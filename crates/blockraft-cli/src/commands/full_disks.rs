@@ -1,6 +1,7 @@
-//! Names the full disks behind a failed upload.
+//! Names the full disks that caused an upload to fail.
 //!
-//! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
+//! The cluster's refusal doesn't say which member's disk is full, and a batch that fitted only in part has an unknown
+//! outcome.
 
 use blockraft_client::Unavailable;
 use blockraft_protocol::health::{HealthVerdict, ProblemKind};
@@ -11,7 +12,7 @@ use crate::exit::{CommandError, Exit};
 use crate::output::Output;
 use crate::size::human;
 
-/// Passes on the end of an upload. If the upload failed while disks are full, the last error names the disks.
+/// Passes on the result of an upload. If the upload failed while disks are full, the last error names the disks.
 pub(crate) async fn explain(
     ended: Result<Exit, CommandError>,
     connection: &ConnectionArguments,

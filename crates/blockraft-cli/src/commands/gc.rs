@@ -129,7 +129,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
     }
 }
 
-/// Names the first incomplete pins, and the commands that end a pause. The node's refusal names no pin.
+/// Names the first incomplete pins, and the commands that let GC resume. The node's refusal doesn't name any pin.
 async fn how_to_go_on(client: &Client) -> String {
     let mut pins = client.pin_set().list();
     let mut found = Vec::new();
@@ -171,7 +171,7 @@ async fn survey(client: &Client, tally: BlockCounter) -> Result<GarbageSurvey, D
     Ok(all)
 }
 
-/// What a continuous collection does, or would do.
+/// Describes what continuous GC removes, or would remove if it were on.
 fn about_continuous(survey: &GarbageSurvey) -> String {
     let old = survey.old_blocks;
     let length = size::human(survey.old_bytes);

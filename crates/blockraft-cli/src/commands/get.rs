@@ -75,7 +75,7 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
         return Err(CommandError::usage("--continue only resumes downloads of files and directories on the disk")
             .hint("name a path with --output"));
     }
-    // Only a dag-pb block can stand for other bytes than its own.
+    // Only for a dag-pb block can the file content differ from the block's own bytes.
     if !resumes && wanted.iter().all(|wanted| wanted.is_bare && wanted.path.root.codec() != Codec::DAG_PB) {
         let cids = Vec::from_iter(wanted.iter().map(|wanted| wanted.path.root.clone()));
         let blocks = RequestedBlocks { cids: &cids, consistency: arguments.consistency.get() };
@@ -108,7 +108,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
     let mut saved = Vec::new();
     for GetTarget { path, is_bare } in wanted {
         let printing = async {
-            // A file goes to the same place whether it has one block or many.
+            // A file is written to the same destination whether it has one block or many.
             if *is_bare && to.is_none() && !resumes {
                 if !content::is_file(&access, &path.root).await? {
                     return Ok(false);
@@ -128,7 +128,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
             Err(failure) => exit = exit.max(output.skip(failure)?),
         }
     }
-    // A stream needs no cleaning up, and a full pipe would delay the signal.
+    // Output to a stream needs no cleanup, and a full pipe would delay the handling of the signal.
     if !saved.is_empty() {
         let saving = async {
             for path in saved {
@@ -144,7 +144,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
     Ok(exit)
 }
 
-/// Refuses paths of which one would replace the other on the disk.
+/// Refuses paths that would overwrite each other on disk.
 fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Result<(), CommandError> {
     let mut names = BTreeMap::new();
     for path in paths {

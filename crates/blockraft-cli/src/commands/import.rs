@@ -95,7 +95,7 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         if !matches!(imported, Ok(Exit::Done)) {
             session.leave_reference(output);
         }
-        // A failed file doesn't take the pins from the files before.
+        // Even if a file failed, the roots of the earlier files are pinned.
         let pinned = session.pin(&whole, output).await;
         imported = imported.map(|exit| exit.max(pinned));
     }
@@ -106,12 +106,12 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     imported
 }
 
-/// Takes over from Kubo: first the keys, then blocks and pins.
+/// Migrates from Kubo: first the keys, then blocks and pins.
 async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
     let from = &arguments.credentials.add_to(from)?;
     let effect = if arguments.dry_run { RunMode::DryRun } else { RunMode::Move };
-    // A repository in --from gets both steps later.
+    // For a repository that is also in --from, the migration performs these two steps later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         not_migrated::of_restrictions(repository, output);
         Box::pin(migration::denylists::migrate(client, effect, repository, output)).await?;
@@ -142,7 +142,7 @@ struct ImportedFile<'a> {
     sample: Option<Cid>,
 }
 
-/// Imports the files in order, and adds the roots of complete graphs to `whole`. A graph may be split over the files.
+/// Imports the files in order, and adds the roots of complete DAGs to `whole`. A DAG may be split across the files.
 async fn import_all(
     client: &Client,
     arguments: &ImportArguments,
@@ -223,8 +223,8 @@ async fn put<'a>(
     Ok(ImportedFile { path, imported, sample })
 }
 
-/// Prints the roots, and says what their graphs lack. The roots of a complete graph are added to `whole` before, and those
-/// of a graph that is too large for the search.
+/// Prints the roots, and reports what is missing from their DAGs. First adds a root to `whole` if its DAG is complete,
+/// or too large to search.
 async fn report(
     client: &Client,
     arguments: &ImportArguments,
@@ -254,7 +254,7 @@ async fn report(
             (Some(found.missing), None, Exit::Done)
         }
         Ok(found) => (Some(found.missing), None, Exit::Absent),
-        // A pin searches graphs of any size, and names what is missing.
+        // Pinning searches DAGs of any size, and reports the missing blocks.
         Err(MissingError::TooLarge { blocks_max }) if !arguments.no_pin => {
             let source = escaped(&source);
             output.remark(format_args!(
@@ -302,7 +302,7 @@ async fn report(
     Ok(exit)
 }
 
-/// Searches the graph of each root alone, adds the roots to pin to `whole`, and names the others.
+/// Searches each root's DAG separately, adds the roots that can be pinned to `whole`, and reports the others.
 async fn add_whole_roots(
     client: &Client,
     roots: &[Cid],
@@ -326,7 +326,7 @@ async fn add_whole_roots(
     Ok(())
 }
 
-/// The most blocks, besides raw leaves, that are searched before a pin: a bound on the memory.
+/// The maximum number of blocks, besides raw leaves, that are searched before pinning. This limits memory use.
 const SEARCHED_BEFORE_PIN_MAX: usize = 1 << 18;
 
 const AFTER_HELP: &str = "\

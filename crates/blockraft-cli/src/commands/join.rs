@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit
     };
     let token = JoinToken::read(file).map_err(|error| failed(&error))?;
     token.join(data).map_err(|error| failed(&error))?;
-    // The directory now has the identity in the token. A second directory with the same identity would lack the record
+    // The data directory now has the token's identity. A second directory with the same identity would lack the record
     // of the first one's votes.
     if let Err(error) = fs::remove_file(file) {
         output.complain(format_args!("{} must be deleted, and couldn't be: {error}", file.display()));

@@ -72,7 +72,7 @@ enum KeySelector {
     Client(ClientName),
 }
 
-/// A key on the list, with its target as the next change expects it.
+/// An entry in the list of revoked keys. `target` is the value that the next change of its reference must expect.
 struct RevokedKeyEntry {
     key: KeyFingerprint,
     target: ReferenceTarget,
@@ -163,7 +163,8 @@ fn keys_of_client(
             Vec::new()
         }
     };
-    // The keys of other members must not keep --force from revoking the only key of `ca`.
+    // Decided before the recorded keys are added: keys that other members recorded must not keep --force from revoking
+    // the only key in `ca`.
     let revokes_own = force && keys == [own];
     let others: Vec<_> = recorded.into_iter().filter(|key| !keys.contains(key)).collect();
     keys.extend(others);
@@ -175,7 +176,7 @@ fn keys_of_client(
     if keys.len() > 1 && keys.contains(&own) {
         keys.retain(|key| *key != own);
         if revokes_own {
-            // Last, since it closes this connection.
+            // This command's own key is revoked last, since that closes the connection.
             keys.push(own);
         } else {
             output
@@ -188,7 +189,7 @@ fn keys_of_client(
 fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     let text = File::open(file).and_then(|file| text::read(file, text::BYTES_MAX));
     let text = text.map_err(|error| CommandError::failed(format_args!("reading {}", file.display()), &error))?;
-    // A certificate is followed by those of authorities.
+    // In the file, the CA certificates follow the holder's own certificate.
     let Some(held) = held_certificates(&text).into_iter().next() else {
         let message = format!("{} has no certificate of a node or client", file.display());
         return Err(CommandError::new(Exit::Failed, message));
@@ -196,12 +197,12 @@ fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     Ok(vec![(held.key, holder(&held.subject))])
 }
 
-/// Refuses to cut off a member.
+/// Refuses to revoke a key that a member still uses.
 async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Result<(), CommandError> {
     for (member, _status) in client.status_all().await {
         let node = member.node;
         let used = client.key_of(node);
-        // Without an answer, nobody knows whether the member has another key by now.
+        // Without a response, it is unknown whether the member has switched to another key.
         let is_used = |(key, holder): &(KeyFingerprint, String)| match used {
             Some(used) => *key == used,
             None => *holder == format!("node {node}"),

@@ -257,7 +257,7 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
             let lag = lags.iter().find(|lag| lag.node == member.node).and_then(|lag| lag.payload_lag_bytes);
             let lacks = lag.map_or_else(String::new, |bytes| format!("  lacks {}", size::human(bytes)));
             let responds = nodes.iter().any(|(asked, status)| asked.node == member.node && status.is_ok());
-            // A member that is down lacks nothing until the next write.
+            // A member that is down shows no lag until the next write, so it is marked as unreachable instead.
             let state = if responds { lacks.as_str() } else { "  unreachable" };
             let name = names.of(member.node);
             let named = name.map_or_else(String::new, |name| format!("  named {name}"));
@@ -288,10 +288,10 @@ async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<E
     Ok(Exit::Done)
 }
 
-/// The addresses of the members, as far as known.
+/// The addresses of the members, as far as they are known.
 ///
-/// Nodes report only IP addresses. A host name in the client folder is kept unless it surely leads elsewhere: on the
-/// member's own machine, the name often resolves to loopback.
+/// Nodes report only IP addresses. A host name in the client credentials directory is kept unless it definitely points
+/// elsewhere: on the member's own machine, the name often resolves to loopback.
 fn addresses(client: &Client, status: &NodeStatus) -> Vec<MemberAddress> {
     let known = client.members();
     let members = status.groups.iter().flat_map(|group| &group.members);
@@ -348,8 +348,8 @@ fn check_dialable(address: &PeerAddress) -> Result<(), CommandError> {
     Err(CommandError::usage(format!("the others can't reach a node at {address}: name its own address and port")))
 }
 
-/// Updates the client folder after a change, because no client could start from a folder that names only removed
-/// members.
+/// Updates the member list in the client credentials directory after a membership change, because a client can't
+/// connect if that list has only removed members.
 ///
 /// `moved` is the member that was just added or given a new address.
 async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Option<MemberAddress>, output: &Output) {
@@ -418,7 +418,8 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
     }
 }
 
-/// Adds an invited member to the client folder. Later commands couldn't learn the host name: nodes report IP addresses.
+/// Adds an invited member to the client credentials directory. Later commands couldn't learn the host name otherwise,
+/// because nodes report IP addresses.
 fn save_name(connection: &ConnectionArguments, invited: MemberAddress, output: &Output) {
     let mut members = connection.saved_members();
     members.retain(|member| member.node != invited.node);
@@ -436,7 +437,7 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<Exit, CommandError> {
     let client = connection.connect().await?;
-    // Before the change, which may remove the only member that has the keys.
+    // Warn before the change, which may remove the only member that has the keys.
     if let MembershipChange::Reconfigure { promote, remove } = &change {
         for member in promote {
             client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
@@ -448,12 +449,12 @@ async fn change_members(
     let asking = Box::pin(ask(&client, connection, change.clone(), data_loss));
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
-    // With a short time limit, the client gives up before the leader says "not yet".
+    // With a short timeout, the client gives up before the leader says "not yet".
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: Exit::Unknown, .. })) {
         warn_of_problems(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
-    // An earlier command may have made the change, and ended before it knew.
+    // An earlier command may have made the change, but exited before it learned the outcome.
     if exit == Exit::Done {
         keep_up(&client, connection, added, output).await;
     }
@@ -461,12 +462,12 @@ async fn change_members(
     Ok(exit)
 }
 
-/// Names what may hold up a change.
+/// Warns of problems that may delay a membership change.
 async fn warn_of_problems(client: &Client, change: &MembershipChange, output: &Output) {
     let nodes = client.status_all().await;
     let seen = reports(client, &nodes).await;
     seen.members.iter().flat_map(|member| member_problems(&seen, member.node)).for_each(|problem| output.warn(problem));
-    // An outcome has no room for this obstacle.
+    // `ChangeMembersOutcome` can't report that a member isn't ready for the bucket, so that is checked here.
     let buckets = buckets(client, &nodes).await;
     if let Some(bucket) = newest_bucket(&nodes, &buckets).filter(|bucket| bucket.phase == BucketPhase::Attached)
         && let MembershipChange::Reconfigure { promote, .. } = change

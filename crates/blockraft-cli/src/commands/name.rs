@@ -135,7 +135,7 @@ fn parse_time(text: &str) -> Result<Duration, String> {
     if time.subsec_nanos() == 0 { Ok(time) } else { Err("expected whole seconds".to_owned()) }
 }
 
-/// What a node uses without --lifetime.
+/// The record lifetime that a node uses without --lifetime.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
 
 const AFTER_HELP: &str = "\

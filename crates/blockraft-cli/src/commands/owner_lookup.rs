@@ -4,7 +4,7 @@ use blockraft_catalog::Owner;
 use blockraft_client::{Client, DagError, ListedOwner};
 
 pub(crate) async fn find_owner(client: &Client, owner: &Owner) -> Result<Option<ListedOwner>, DagError> {
-    // The list begins after a name, and a prefix sorts before the whole name.
+    // The listing starts after the given name, so pass a prefix of the owner's name, which sorts before it.
     let mut after = owner.to_string();
     after.pop();
     loop {

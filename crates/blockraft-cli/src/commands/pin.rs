@@ -240,7 +240,7 @@ async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Clie
 
 async fn change(arguments: PinArguments, change: PinOperation, output: &mut Output) -> Result<Exit, CommandError> {
     let (client, roots, skipped) = roots_of(&arguments, output).await?;
-    // A removal can't be undone, so a mistyped argument cancels all of it.
+    // A removal can't be undone, so a mistyped argument cancels the whole command.
     if skipped != Exit::Done && matches!(change, PinOperation::Remove(_)) {
         output.remark("No pin was removed.");
         client.close().await;
@@ -309,7 +309,7 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
     Ok(exit.max(skipped))
 }
 
-/// Removes pins of one root, and names them. Returns their widest extent.
+/// Removes pins of one root, and prints them. Returns the widest `PinExtent` among them.
 async fn remove(
     client: &Client,
     pins: &PinSet,
@@ -329,7 +329,7 @@ async fn remove(
     Ok(removal.widest)
 }
 
-/// The CID at the end of a path. The block of a CID alone may be absent.
+/// Resolves a path to a CID. For a bare CID, the block doesn't have to be present.
 pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, CommandError> {
     if path.names.is_empty() {
         return Ok(path.root);
@@ -338,7 +338,8 @@ pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, 
     resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
 }
 
-/// Whether a complete recursive pin is known to cover a block, among the pins whose root `counts`.
+/// Whether a complete recursive pin is known to cover a block. Considers only pins for whose root `counts` returns
+/// true.
 pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&Cid) -> bool) -> bool {
     let is_whole = |found: &CoveringPin| {
         found.pin.is_complete && found.pin.extent == PinExtent::Recursive && counts(&found.pin.root)
@@ -440,7 +441,7 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
         if !list_cover(&client, &cid, &arguments, output).await? {
             let under = if arguments.name.is_some() { " under such a name" } else { "" };
             output.complain(format_args!("{cid} is not pinned{under}"));
-            // A pin covers nothing until its root has come.
+            // A pin covers nothing until its root block has been fetched.
             let name = arguments.name.as_deref().unwrap_or_default();
             if let Some((sentence, _)) = fetch::describe(&client, &cid, PinExtent::Recursive, name).await {
                 output.warn(escaped(format_args!("a pin waits for {cid}: {sentence}")));
@@ -452,7 +453,7 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
     Ok(exit)
 }
 
-/// Prints the pins that cover a block; whether there was one.
+/// Prints the pins that cover a block, and returns whether there were any.
 async fn list_cover(
     client: &Client,
     cid: &Cid,
@@ -536,13 +537,13 @@ fn parse_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Opens an import, which also ends at a signal.
+/// Opens an import, and arranges for it to be closed if a signal arrives.
 pub(crate) async fn open_import(client: &Client) -> Result<PinningImport<PinSet>, DagError> {
     await_imports_of(client);
     PinningImport::begin(client.pin_set()).await
 }
 
-/// A failed request about pins that ends the command.
+/// The fatal command error for a failed request about pins.
 pub(crate) fn failure(error: &DagError) -> CommandError {
     CommandError::new(of_dag(error), causes(error)).caused_by(error)
 }

@@ -73,7 +73,8 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Co
     let client = arguments.connection.connect().await?;
     let progress = Arc::new(TransferProgress::new(files.bytes, output.format()));
     let batches = BatchStream::read(files, arguments.chunk, arguments.hash);
-    // A folder may hold a hundred thousand files, and each further put would only run into its time limit.
+    // A directory may hold a hundred thousand files, and once the cluster is unreachable each further put would only
+    // time out.
     let gone = AtomicBool::new(false);
     let next = |mut batches: BatchStream| async {
         if gone.load(Ordering::Relaxed) { None } else { batches.next().await.map(|batch| (batch, batches)) }

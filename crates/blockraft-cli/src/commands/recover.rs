@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
         directories if *lift_fence => lift_fences(directories, output),
         [survivor] if *accept_data_loss => {
             let is_new = go_on(survivor, lost, *from_snapshot, output).await?;
-            // Only now, so that a refused command leaves the directory unchanged.
+            // Done only now, so that a refused command leaves the directory unchanged.
             if *rehearsal {
                 mark_as_rehearsal(survivor).map_err(|error| unreadable(survivor, &error))?;
             }
@@ -220,7 +220,7 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     output.remark(format_args!(
         "lost: all committed writes that had not reached node {node}: its log ends at entry {last}"
     ));
-    // Only the pause follows the recovery's own entry.
+    // An entry after the recovery's own entry can only be the one that pauses pin expiry.
     if survey(path).is_ok_and(|after| position < after.remnant.last) {
         output.warn(expiry::PAUSED);
     }
@@ -238,7 +238,7 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
 }
 
 fn print_next_steps(path: &Path, output: &mut Output) {
-    // That search has reported a catalog that can't be read.
+    // Errors are ignored: if the catalog can't be read, that has already been reported.
     if let Ok(Some(prefix)) = bucket_prefix(path) {
         output.warn(format_args!(
             "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first repeat this \

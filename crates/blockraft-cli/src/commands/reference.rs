@@ -139,7 +139,7 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Co
             }
             output.line(format_args!("{target}  {}", escaped(name)), || object(name, &reference.current))?;
         }
-        // The program's own references can fill many pages.
+        // Reserved references can fill many pages, so skip past them unless the prefix asks for them.
         let skips = page.next.as_deref().is_some_and(is_reserved) && !is_reserved(&prefix);
         after = page.next.max(skips.then(|| format!("{RESERVED}{}", char::MAX)));
         if after.is_none() {
@@ -205,7 +205,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Co
     if let ExpectedCid::Exactly(cid) = &expected
         && current(&client, &name).await? != *cid
     {
-        // Before the pin, which would stay.
+        // Checked before pinning, because the pin would be left behind.
         return Err(differs(&client, &name).await?);
     }
     let mut staging = StagingPin::default();
@@ -244,7 +244,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
-/// Moves a reference back to a tenant's version, and returns the CID before. `None` if `cid` is no such version.
+/// Moves a reference back to a tenant's version, and returns the previous CID. `None` if `cid` is no such version.
 async fn roll_back(
     client: &Client,
     name: &str,
@@ -262,7 +262,7 @@ async fn roll_back(
     }
 }
 
-/// Pins `cid` for the operator, and moves the reference there. Returns the CID before.
+/// Pins `cid` for the operator, and moves the reference there. Returns the previous CID.
 async fn pin_and_move(
     client: &Client,
     name: &str,
@@ -279,7 +279,8 @@ async fn pin_and_move(
             .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
         ..failure(&error)
     })?;
-    // A change that ends an import depends on the pin, which somebody may have removed meanwhile.
+    // The change is made through an import, so that it requires the pin, which another client may have removed
+    // meanwhile.
     let import = open_import(client).await.map_err(|error| failed(name, &error))?;
     let before = change(client, Some(&**import.import()), name, expected, Some(cid)).await;
     import.end().await;
@@ -321,7 +322,7 @@ async fn refuse_link(client: &Client, target: &Cid) -> Result<(), CommandError> 
     Ok(())
 }
 
-/// Warns of mistakes in the `_redirects` of a new target.
+/// Warns of errors in the `_redirects` file of a new target.
 pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Output) {
     for warning in redirects_warnings(client, root).await {
         output.warn(escaped(format_args!("{root}/{warning}")));
@@ -355,7 +356,7 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
     Ok(exit)
 }
 
-/// Warns of the IPNS names that follow deleted references. A failed look-up fails no deletion.
+/// Warns of the IPNS names that follow deleted references. A failed lookup doesn't fail the deletion.
 async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output) {
     if deleted.is_empty() {
         return;
@@ -381,13 +382,13 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
 /// The CID that a reference must have for a change.
 #[derive(Clone, Debug)]
 enum ExpectedCid {
-    /// Any, or none.
+    /// Any CID, or no reference at all.
     Anything,
     /// This one; `None` if the reference must not exist.
     Exactly(Option<Cid>),
 }
 
-/// Sets or moves a reference and ends an import, at the same moment. Reports the move and the unpinned versions.
+/// Atomically sets or moves a reference and ends an import. Reports the move and the unpinned versions.
 pub(crate) async fn publish(
     client: &Client,
     import: &Import,
@@ -419,9 +420,9 @@ fn has_moved(before: &Result<Option<Cid>, CommandError>, target: &Cid) -> bool {
     before.as_ref().is_ok_and(|before| before.as_ref() != Some(target))
 }
 
-/// Changes a reference, and ends an import with the change. Returns the CID before.
+/// Changes a reference, and ends an import with the same change. Returns the previous CID.
 ///
-/// Without an expectation, a concurrent change is no failure: the change is repeated.
+/// Without an expected CID, a concurrent change isn't an error: the change is retried.
 async fn change(
     client: &Client,
     import: Option<&Import>,
@@ -500,10 +501,10 @@ pub(crate) fn is_reserved(name: &str) -> bool {
     name.starts_with(RESERVED)
 }
 
-/// The beginning of the names that the program uses itself.
+/// The prefix of the reference names that are reserved for internal use.
 const RESERVED: &str = Reserved::NAMESPACE;
 
-/// The beginning of the references that tell what is published under an IPNS name.
+/// The prefix of the references that record what is published under an IPNS name.
 const BINDINGS: &str = Reserved::IpnsName.prefix();
 
 /// How often a change is tried while others change the same reference.

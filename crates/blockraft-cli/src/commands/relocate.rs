@@ -36,7 +36,7 @@ pub(crate) struct RelocateArguments {
 pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RelocateArguments { moves, data, client } = arguments;
     let moved = distinct(moves)?;
-    // Checks all folders before changing the first.
+    // Checks all data directories before changing the first.
     let nodes = data.iter().map(|path| check(path, &moved)).collect::<Result<Vec<_>, _>>()?;
     let clients = client.iter().map(|path| ClientConfig::load(path).map_err(|error| CommandError::load(&error)));
     let clients = clients.collect::<Result<Vec<_>, _>>()?;

@@ -92,7 +92,7 @@ async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Re
     Ok(validity)
 }
 
-/// Asks the member itself, since the authority's folder knows only the first members.
+/// Asks the member itself, since the CA directory records only the initial members.
 async fn ask_incarnation(
     connection: &ConnectionArguments,
     dir: &CaDirectory,

@@ -90,7 +90,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     Ok(exit)
 }
 
-/// A node reports the wait for an incomplete pin as an overload, since the protocol has no refusal for it.
+/// A node reports that it is waiting for an incomplete pin as overload, since the protocol has no specific error for
+/// that.
 const fn may_wait_for_pin(failure_kind: &MemberFailureKind) -> bool {
     matches!(failure_kind, MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
 }

@@ -37,7 +37,7 @@ pub(crate) struct ScrubArguments {
 
 pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ScrubArguments { connection, catalogs } = arguments;
-    // The client folder may not name the chosen member yet.
+    // The client credentials directory may not list the chosen member yet.
     let only = connection.preferred().await?;
     let client = connection.connect_with(None).await?;
     let members = client.status_all().await;
@@ -81,7 +81,7 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     })
 }
 
-/// The sums of one member.
+/// The scrub totals of one member.
 #[derive(Default)]
 struct ScrubTotals {
     checked: u64,
@@ -191,7 +191,7 @@ fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Res
     Ok(())
 }
 
-/// A pass that has begun outlasts an election or a quick restart.
+/// Enough retries for a started pass to survive an election or a quick restart.
 const RETRIES_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 

@@ -77,7 +77,7 @@ pub(crate) struct ServeArguments {
     stop_with_stdin: bool,
 }
 
-/// What the arguments of `serve` ask for.
+/// The options derived from the arguments of `serve`.
 pub(crate) struct StartOptions {
     options: ServeOptions,
     local_bytes: Option<u64>,
@@ -88,7 +88,8 @@ impl StartOptions {
     pub(crate) fn of(arguments: &ServeArguments) -> Result<Self, CommandError> {
         let plan = plan(arguments)?;
         let (data_dir, missing) = match arguments.data_dir.clone() {
-            // A second start with --new must not hide that the first directory is gone, so --new never serves an old one.
+            // --new refuses an existing data directory. Otherwise users could always pass it, and it would hide the
+            // loss of that directory.
             Some(data_dir)
                 if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_directory(&data_dir) =>
             {
@@ -97,7 +98,7 @@ impl StartOptions {
             }
             Some(data_dir) if arguments.new => (data_dir, WhenMissing::InitSingleNode),
             Some(data_dir) => (data_dir, WhenMissing::Refuse),
-            // An empty folder may be a mount point without its disk.
+            // An empty directory may be a mount point whose disk isn't mounted.
             None if is_empty_directory(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), WhenMissing::Refuse),
             None => (DEFAULT_DIR.into(), WhenMissing::InitSingleNode),
         };
@@ -188,7 +189,7 @@ fn node_on_volume(data_dir: &Path) -> Option<String> {
     })
 }
 
-/// The advice for this kind of member: one that starts with a secret is replaced by an admission.
+/// Adapts the advice to the kind of member: one that starts with a secret is replaced with `members admit`.
 fn fitted(advice: &str, has_plan: bool) -> String {
     let admit = "empty the volume except for your settings files, start the member and run `blockraft members admit`";
     if has_plan { advice.replace("use `blockraft members replace`", admit) } else { advice.to_owned() }
@@ -203,7 +204,7 @@ async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) ->
             if rebuilds == 0 {
                 // A signal during the stop for a rebuild must not be lost.
                 signals.extend([SignalKind::interrupt(), SignalKind::terminate()].into_iter().flat_map(signal));
-                // Whoever reads the announcement finds the log of the start complete.
+                // Flush the startup log, so that it is complete when the announcement appears.
                 streams::drain_briefly();
                 // The parent process may ignore the output: a closed pipe must not stop the node.
                 drop(announce(server, output));

@@ -61,7 +61,7 @@ async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) 
         let advice = "create it with `blockraft add --ref NAME DIR`";
         output.warn(format_args!("the reference {} doesn't exist yet: {advice}", escaped(reference)));
     }
-    // Only the members know their domains.
+    // Only the members know their `http_subdomain_hosts`, so a possible conflict causes only a warning.
     let name = host.to_ascii_lowercase();
     if let Some((_, domain)) = name.split_once(".ipfs.").or_else(|| name.split_once(".ipns.")) {
         output.warn(format_args!("members with {domain} in http_subdomain_hosts can't serve {host} as a site"));

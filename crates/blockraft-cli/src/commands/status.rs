@@ -272,7 +272,8 @@ fn lacking(group: &GroupStatus, node: NodeId, names: &NodeNames) -> String {
     format!("{label} (lacks {entries} entries, {bytes} at most)")
 }
 
-/// The voters far behind the leader if too few others are close, or `None` if the node can't tell.
+/// The voters that are far behind the leader, listed only if too few others are up to date. `None` if the node can't
+/// tell.
 fn far(group: &GroupStatus) -> Option<Vec<u64>> {
     group.reserve.as_ref().map(|reserve| match reserve {
         QuorumReserve::Short { far } => far.iter().map(|node| node.0).collect(),

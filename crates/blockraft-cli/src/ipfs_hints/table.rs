@@ -178,7 +178,7 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Stands in [`OPTIONS`] for a surplus argument that is no option.
+/// The placeholder in [`OPTIONS`] for an extra positional argument.
 pub(super) const SURPLUS: &str = "ARGUMENT";
 
 const DIRECTORY: &str = "`blockraft files CID` lists a directory; `blockraft ls` lists all blocks";

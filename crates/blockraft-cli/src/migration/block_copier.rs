@@ -1,4 +1,4 @@
-//! Puts blocks of another store, and remembers blocks that were left out.
+//! Copies blocks from another store into the cluster, and remembers the blocks that were skipped.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -14,7 +14,7 @@ use crate::file_failure::file_failure;
 use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
 
-/// Blocks on their way into the cluster.
+/// Puts migrated blocks into the cluster.
 #[derive(Debug)]
 pub(crate) struct BlockCopier<'a> {
     pub(crate) client: &'a Client,
@@ -25,7 +25,7 @@ pub(crate) struct BlockCopier<'a> {
     /// Only for standard error.
     output: Output,
     done: Mutex<blockraft_files::WriteProgress>,
-    /// Blocks that were reported, and can't be taken over.
+    /// Blocks that can't be migrated, and have been reported.
     left_out: Mutex<BTreeMap<Multihash, SkipReason>>,
 }
 
@@ -51,7 +51,7 @@ impl RunMode {
         if self == Self::Move { fact } else { prediction }
     }
 
-    /// Marks a result of a dry run, so that no script takes it for a fact.
+    /// Marks a result as coming from a dry run, so that scripts don't mistake it for a real one.
     pub(crate) fn marked(self, mut object: Value) -> Value {
         if self == Self::DryRun {
             object["dry_run"] = true.into();
@@ -67,7 +67,7 @@ impl<'a> BlockCopier<'a> {
         Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
     }
 
-    /// Keeps the blocks that `work` puts or finds from collection until its end.
+    /// Protects the blocks that `work` puts or finds from GC until `work` completes.
     pub(crate) async fn during_import<T>(
         &self,
         work: impl Future<Output = Result<T, CommandError>>,
@@ -122,7 +122,7 @@ impl<'a> BlockCopier<'a> {
         *self.done.lock()
     }
 
-    /// Reports a block that can't be taken over, once.
+    /// Reports a block that can't be migrated, once.
     pub(crate) fn leave_out(&self, name: Multihash, told: &dyn Display, reason: impl Display) {
         self.leave_out_for(SkipReason::Other, name, told, reason);
     }
@@ -134,7 +134,7 @@ impl<'a> BlockCopier<'a> {
         }
     }
 
-    /// Reports a block that no Kubo returns, with the reason of each.
+    /// Reports a block that no Kubo returns, with each Kubo's reason.
     pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reasons: &[String]) {
         // Kubo has no status or code for these cases.
         let cause = if reasons.iter().any(|reason| reason.contains("blocked and cannot be provided")) {
@@ -151,7 +151,7 @@ impl<'a> BlockCopier<'a> {
         self.left_out.lock().values().any(|cause| *cause == SkipReason::Denied)
     }
 
-    /// Why a DAG without this block has no pin.
+    /// Why a DAG that needs this block can't be pinned.
     pub(crate) fn missing_reason(&self, cid: &Cid) -> String {
         match cid.multihash().and_then(|name| self.left_out.lock().get(name).copied()) {
             Some(SkipReason::Denied) => format!("Kubo's denylist blocks {cid}"),
@@ -180,5 +180,5 @@ pub(crate) async fn admin_refusal(client: &Client) -> Option<DagError> {
     client.imports().await.err().filter(|error| matches!(error, DagError::Refused { .. }))
 }
 
-/// The blocks of one put.
+/// The number of blocks in one put request.
 pub(crate) const BATCH: usize = 32;

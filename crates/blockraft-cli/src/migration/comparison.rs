@@ -17,14 +17,14 @@ use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::pin_list::PinList;
 use crate::output::{Output, OutputFormat};
 
-/// What the cluster has for a requested pin.
+/// How the cluster's existing pins match a requested pin.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClusterPinMatch {
     /// A complete pin has the root, the extent, the name and the metadata.
     pub(crate) is_equal: bool,
     /// A pin differs in its metadata alone.
     pub(crate) has_other_meta: bool,
-    /// A further pin without a name would keep the blocks after a removal.
+    /// The cluster also has an unnamed pin, which would keep the blocks after the requested pin is removed.
     has_nameless: bool,
 }
 
@@ -155,7 +155,7 @@ pub(crate) struct OwnedPins {
 impl OwnedPins {
     pub(crate) async fn of(client: &Client) -> Result<Self, CommandError> {
         let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
-        // This only saves the listing, which reports any failure itself.
+        // This check only avoids a needless listing. Errors are ignored, since the listing reports them.
         if client.owners(None).await.is_ok_and(|owners| owners.is_empty()) {
             return Ok(found);
         }
@@ -212,5 +212,5 @@ const LOOKS_MAX: usize = 64;
 
 const NEVER: u64 = u64::MAX;
 
-/// The pins that are named for each kind of difference. The move has named those that failed.
+/// How many pins are printed for each kind of difference. The migration has already printed those that failed.
 const NAMED_MAX: u64 = 10;

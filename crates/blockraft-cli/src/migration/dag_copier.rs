@@ -1,4 +1,4 @@
-//! Brings the blocks below roots from the Kubos into the cluster, for many pins at once.
+//! Copies the DAGs below roots from the Kubo nodes into the cluster, for many pins at once.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +17,12 @@ use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources};
 pub(crate) struct DagCopier<'a> {
     pub(crate) sources: KuboSources,
     copier: &'a BlockCopier<'a>,
-    /// The blocks under way, at most [`CLAIMED_MAX`]. Pins that share a block take turns, so it is fetched once.
+    /// The blocks being copied, at most [`CLAIMED_MAX`]. Pins that share a block wait for each other, so it is fetched
+    /// once.
     claimed: watch::Sender<BTreeSet<Multihash>>,
 }
 
-/// What stops the work on a pin.
+/// An error that stops the work on a pin.
 #[derive(Debug)]
 pub(crate) enum CopyError {
     Postponed,
@@ -32,7 +33,7 @@ struct PinWalk<'a> {
     wanted: Vec<Cid>,
     extent: PinExtent,
     search: &'a BlockSearch,
-    /// The first reason why the graph can't be pinned.
+    /// The first reason why the DAG can't be pinned.
     obstacle: Option<String>,
 }
 
@@ -79,7 +80,7 @@ impl<'a> DagCopier<'a> {
         Ok(walk.obstacle)
     }
 
-    /// Takes all names at once, so that no two pins wait for each other.
+    /// Claims all blocks atomically, so that two pins can't deadlock.
     async fn claim(&self, names: &[Multihash]) {
         let mut changes = self.claimed.subscribe();
         let take = |claimed: &mut BTreeSet<Multihash>| {
@@ -155,11 +156,11 @@ impl PinWalk<'_> {
     }
 }
 
-/// The blocks in memory at a time.
+/// The maximum number of blocks in memory at a time.
 const CLAIMED_MAX: usize = 3 * BATCH;
 
-/// The blocks that one pin fetches at a time.
+/// The maximum number of blocks that one pin fetches at a time.
 const REQUESTS_MAX: usize = 16;
 
-/// The blocks that a walk remembers. Meeting a forgotten block again only takes time.
+/// The maximum number of visited blocks that a walk remembers. Visiting a forgotten block again only costs time.
 const SEEN_MAX: usize = 1 << 14;

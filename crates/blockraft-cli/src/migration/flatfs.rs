@@ -1,4 +1,4 @@
-//! Takes over the blocks of a Kubo repository on the disk, in the format `flatfs`.
+//! Migrates the blocks of a Kubo repository on disk, in the format `flatfs`.
 //!
 //! The pins of the repository are in a database that only Kubo reads, so one pin protects all imported blocks.
 
@@ -123,11 +123,11 @@ async fn pin_all(copier: &BlockCopier<'_>, mut list: KeepList, output: &Output) 
     Ok(Some(root))
 }
 
-/// Finds the folder with the blocks: the folder itself, or `blocks` in a repository.
+/// Finds the directory with the blocks: `path` itself, or `blocks` in a repository.
 fn find(path: &Path) -> Result<PathBuf, CommandError> {
     let told = escaped(path.display()).to_string();
     let dirs = [path.to_owned(), path.join("blocks")];
-    // A file that can't be examined counts, so that reading it reports the cause.
+    // A file that can't be examined counts as present, so that reading it reports the cause.
     let has_sharding = |dir: &PathBuf| match fs::metadata(dir.join(SHARDING)) {
         Ok(found) => found.is_file(),
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::exit::causes;
 
-/// A pin to take over. A line of Kubo's `pin/ls` has the first three fields.
+/// A pin to migrate. A line of Kubo's `pin/ls` has the first three fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct ForeignPin {
@@ -35,7 +35,7 @@ pub(crate) struct ForeignPin {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ForeignPinKind {
     Direct,
-    /// A part of a graph whose root has a pin too.
+    /// A part of a sharded DAG, whose root has a pin too.
     Shard,
     #[default]
     #[serde(other)]
@@ -66,7 +66,7 @@ impl ForeignPin {
         let options = PinOptions::new(self.extent());
         let options = match self.line {
             None => options.named(&self.name),
-            // `/pins` lists a pin of this name as nameless, and doesn't list a pin without any.
+            // `/pins` shows a pin with this placeholder name as nameless, and omits pins that have no name at all.
             Some(_) if self.name.is_empty() && self.kind == ForeignPinKind::Recursive => {
                 options.named(PIN_REQUEST_NOTE).exact_cid()
             }
@@ -75,7 +75,7 @@ impl ForeignPin {
         Ok((root, self.meta.iter().fold(options, |options, (key, value)| options.with_meta(key, value))))
     }
 
-    /// The pin in a message.
+    /// The pin's description in messages.
     pub(crate) fn title(&self) -> String {
         match self.line {
             None => self.cid.clone(),

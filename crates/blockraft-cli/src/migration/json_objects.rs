@@ -1,4 +1,4 @@
-//! Cuts a text of any length into JSON objects, so that a broken object spoils no other.
+//! Splits a text of any length into JSON objects, so that a malformed object doesn't affect the others.
 
 use std::io::{self, BufReader, Read};
 use std::iter::Peekable;

@@ -13,7 +13,7 @@ use crate::file_failure::file_failure;
 /// The DAG under construction. Its memory use grows with the logarithm of the number of blocks.
 #[derive(Debug, Default)]
 pub(super) struct KeepList {
-    /// The links that no list block has yet, for each level from the leaves up.
+    /// The links that aren't in a list block yet, for each level from the leaves up.
     levels: Vec<Vec<Cid>>,
     /// List blocks that have yet to be stored.
     unstored: Vec<Block>,

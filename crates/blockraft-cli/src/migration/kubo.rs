@@ -1,7 +1,7 @@
-//! Takes over pins with their blocks from running Kubos: the pins and the mutable folders of one Kubo, or a pinset.
+//! Migrates pins and their blocks from running Kubo nodes: the pins and MFS of one node, or a pinset.
 //!
-//! Only absent blocks are fetched, and a refused pin names those that are missing below present ones. So an interrupted
-//! move continues without a record of its own.
+//! Only absent blocks are fetched, and when the cluster refuses a pin, it names the blocks that are missing below
+//! present ones. So an interrupted migration can resume without storing its progress.
 
 use std::path::Path;
 use std::time::Duration;
@@ -54,7 +54,7 @@ struct OutcomeCounts {
     present: u64,
     skipped: u64,
     failed: u64,
-    /// The files and folders of `ipfs files` that stayed behind.
+    /// The number of MFS files and directories that weren't migrated.
     paths_left: u64,
 }
 
@@ -151,7 +151,7 @@ fn unlisted(address: &str, error: &RpcError) -> CommandError {
 }
 
 impl KuboMigration<'_> {
-    /// Direct pins come first, and pins that wait for a silent Kubo last.
+    /// Direct pins come first, and pins that wait for an unresponsive Kubo last.
     async fn all(
         &self,
         pins: &mut PinList,
@@ -166,7 +166,7 @@ impl KuboMigration<'_> {
             let postponed = (self.copier.effect != RunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
-        // The pins of a Kubo that answers again soon must not queue behind those of a Kubo that stays silent.
+        // Pins for a Kubo that soon responds again must not queue behind pins for a Kubo that stays unresponsive.
         for _ in 0..REPETITIONS_MAX {
             if postponed.read()?.next().is_none() || timeout(RETURN_TIME_MAX, changes.changed()).await.is_err() {
                 break;
@@ -279,7 +279,7 @@ impl KuboMigration<'_> {
         }
     }
 
-    /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.
+    /// Migrates MFS (the files of `ipfs files` and of IPFS Desktop), which Kubo keeps without a pin.
     async fn migrate_mfs(
         &self,
         rpc: &KuboRpc,
@@ -331,7 +331,7 @@ impl KuboMigration<'_> {
         if barred.is_some() {
             return Ok(MergeResult { barred, ..MergeResult::default() });
         }
-        // A pin names the missing blocks, also those below present ones.
+        // Pinning reports the missing blocks, including those below present ones.
         let pin = ForeignPin { cid: root.to_string(), name: MFS_PIN.to_owned(), ..ForeignPin::default() };
         let fetched = match self.take_over(&pin, &BlockSearch::new(OnSilence::Wait)).await {
             Err(CopyError::Command(failure)) => return Err(failure),
@@ -341,7 +341,7 @@ impl KuboMigration<'_> {
             return merge(self.copier, client, root).await;
         }
         let mut merged = merge(self.copier, &DryRunAccess { client, sources: &self.dag_copier.sources }, root).await?;
-        // Only real pins narrow missing blocks down to their paths.
+        // Only a real run, which adds pins, can find the paths that the missing blocks belong to.
         if let Some(MigrationOutcome::Failed(reason)) = fetched {
             merged.failed.push(("a part".to_owned(), CommandError::new(Exit::Failed, reason)));
         }
@@ -349,11 +349,12 @@ impl KuboMigration<'_> {
     }
 }
 
-/// The pins that are worked on at a time.
+/// The maximum number of pins that are migrated concurrently.
 const PINS_MAX: usize = 32;
 
-/// How often a pin is postponed again. A Kubo that answers each request late would postpone its pins for ever.
+/// How often a pin may be postponed again. Otherwise a Kubo that responds late to every request would postpone its pins
+/// for ever.
 const REPETITIONS_MAX: usize = 4;
 
-/// After this time, a silent Kubo is asked for the other blocks too: perhaps only one request hangs.
+/// After this time, an unresponsive Kubo is asked for the other blocks too: perhaps only one request hangs.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(5);

@@ -1,6 +1,7 @@
-//! Merges Kubo's mutable folders into those of the cluster. No entry of the cluster is replaced.
+//! Merges Kubo's MFS into the cluster's. No entry of the cluster is replaced.
 //!
-//! Entries come in batches, each with one new root. A batch that can't be pinned is halved, down to the entry at fault.
+//! Entries are merged in batches, each of which produces one new root. A batch that can't be pinned is halved
+//! repeatedly, until the failing entry is found.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{MFS_PIN, MFS_REFERENCE};
@@ -16,28 +17,28 @@ use crate::migration::block_copier::{BlockCopier, RunMode};
 /// The result of a merge.
 #[derive(Debug, Default)]
 pub(super) struct MergeResult {
-    /// The entries that were brought in, each with all that is below.
+    /// The number of entries that were added. A directory with all its contents counts as one.
     pub(super) added: u64,
-    /// The entries that stayed behind, each with the reason.
+    /// The entries that weren't migrated, each with the reason.
     pub(super) failed: Vec<(String, CommandError)>,
-    /// Why this client can't change the folders at all.
+    /// Why this client can't change MFS at all.
     pub(super) barred: Option<DagError>,
 }
 
-/// An entry of Kubo's folders.
+/// An entry of Kubo's MFS.
 #[derive(Clone)]
 struct MfsItem {
     path: MfsPath,
     cid: Cid,
-    /// False for a folder that can't be pinned. Then its sound entries come along.
+    /// False for a directory that can't be pinned as a whole. Its intact entries are then migrated individually.
     is_whole: bool,
 }
 
-/// What a draft made of an item.
+/// The result of merging one item into an MFS draft.
 enum MergeOutcome {
     Added(EntryKind),
     Present,
-    /// The cluster has a folder at the path, and the entries are merged.
+    /// The cluster has a directory at the path, and the entries are merged.
     ByEntries,
     Failed(CommandError),
 }
@@ -79,7 +80,7 @@ pub(super) async fn merge(
 }
 
 impl MergeResult {
-    /// Counts a published item, and returns the items below that are yet to come.
+    /// Counts a published item, and returns its children that still have to be merged.
     async fn note(
         &mut self,
         blocks: &dyn BlockAccess,
@@ -106,7 +107,7 @@ impl MergeResult {
     }
 }
 
-/// Places the items in the latest root. They count only if the new root was published.
+/// Merges the items into the latest MFS root. The outcomes are valid only if the new root was published.
 async fn take(
     copier: &BlockCopier<'_>,
     blocks: &dyn BlockAccess,
@@ -181,7 +182,7 @@ fn failed(error: &(dyn std::error::Error + 'static)) -> CommandError {
     CommandError::new(Exit::Failed, causes(error)).caused_by(error)
 }
 
-/// The root in the text of an incomplete pin would mean nothing to the reader.
+/// The usual message for an incomplete pin names the root, which would mean nothing to the user here.
 fn reason_of(error: &DagError) -> String {
     match error {
         DagError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
@@ -191,12 +192,13 @@ fn reason_of(error: &DagError) -> String {
     }
 }
 
-/// Whether the client lacks the right to change the folders.
+/// Whether the client lacks the permission to change MFS.
 pub(super) const fn is_barring(error: &DagError) -> bool {
     matches!(error, DagError::Refused { .. })
 }
 
-/// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
+/// Returns whether the MFS reference was moved to the new root. If not, the leader releases the pin, or has already
+/// released it too early.
 pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
     client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN).exact_cid()).await?;
     let change = ReferenceChange { name: MFS_REFERENCE.to_owned(), expected, target: Some(root) };
@@ -206,8 +208,8 @@ pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -
     }
 }
 
-/// How often a batch is tried while others change the folders.
+/// How often a batch is tried while other clients change MFS.
 pub(crate) const ATTEMPTS_MAX: usize = 100;
 
-/// The entries of a batch. The draft keeps a version of their folder for each.
+/// The number of entries in a batch. The draft keeps one version of the parent directory for each entry.
 const BATCH: usize = 256;

@@ -1,4 +1,4 @@
-//! Names what a move doesn't take along: keys, settings, access restrictions, and what a Kubo has beside a pinset.
+//! Warns of what isn't migrated: keys, settings, access restrictions, and a Kubo's content outside the pinset.
 
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
@@ -28,7 +28,7 @@ pub(crate) enum KeyReporting {
     Unreported,
 }
 
-/// Warns of what stays in running Kubos.
+/// Warns of what isn't migrated from running Kubo nodes.
 pub(crate) async fn of_kubos(
     rpcs: &[KuboRpc],
     pinset: Option<&mut PinList>,
@@ -60,7 +60,7 @@ async fn of_kubo(
         warn_of_keys(source, &names.map(str::to_owned).collect::<Vec<_>>(), keys, output);
     });
     let settings = match settings {
-        // An early Kubo has no such section.
+        // Old Kubo versions have no such section.
         Err(RpcError::Refused { status: 500, message }) if message.contains("to get config value") => Ok(()),
         settings => settings.map(|settings| warn_of_settings(source, &settings["Value"], output)),
     };
@@ -93,7 +93,8 @@ pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
     }
 }
 
-/// Warns of what stays in the repository around a folder of blocks. Returns whether it may have blocks elsewhere.
+/// Warns of what isn't migrated from the repository that contains a block directory. Returns whether the repository may
+/// have blocks elsewhere.
 pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Output) -> bool {
     of_restrictions(repository, output);
     let source = escaped(repository.display()).to_string();
@@ -156,16 +157,16 @@ impl PinsetRoots {
         Ok(roots)
     }
 
-    /// Equal for all spellings of a root.
+    /// The hash is the same for all CID versions and encodings of a root.
     fn hash(&self, pin: &ForeignPin) -> u64 {
         let root = pin.cid.parse::<Cid>();
         self.hasher.hash_one(root.as_ref().map(|root| (root.codec(), root.target())).map_err(|_| &pin.cid))
     }
 }
 
-/// For a migration that sees no repository.
+/// The warning for a migration that has no access to a repository.
 pub(super) const INVISIBLE_OVER_RPC: &str =
     "swarm.key and denylists are not checked or migrated; if Kubo has them, set swarm_key_file and http_denylist first";
 
-/// How long a Kubo may take for its first answers.
+/// The timeout for a Kubo's first responses.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);

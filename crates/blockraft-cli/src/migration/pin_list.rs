@@ -19,7 +19,7 @@ impl PinList {
         Ok(Self { file: BufWriter::new(tempfile::tempfile().map_err(unusable)?) })
     }
 
-    /// Reads the pins of a Kubo in one go: it sets no pin while a listing is under way.
+    /// Reads all pins of a Kubo at once, because Kubo can't add pins while a listing is in progress.
     pub(crate) async fn of_kubo(rpc: &KuboRpc) -> Result<Self, RpcError> {
         let mut file = tokio::io::BufWriter::new(tokio::fs::File::from_std(tempfile::tempfile()?));
         for kind in ["direct", "recursive"] {
@@ -57,5 +57,5 @@ fn unusable(error: io::Error) -> CommandError {
     CommandError::failed("keeping the pins in a temporary file", &error).hint("set TMPDIR to use another directory")
 }
 
-/// Room for the longest object of a pinset, also in the quotation of an error.
+/// Enough for the longest object of a pinset, even when it is quoted in an error.
 const LINE_BYTES_MAX: u64 = 4 << 20;

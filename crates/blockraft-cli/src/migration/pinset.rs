@@ -66,7 +66,8 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
             dropped.pop_last();
         }
         first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
-        // A page of `/pins` takes all pins of its oldest millisecond, and many pins may share a whole second.
+        // A page of `/pins` must include all pins of its oldest millisecond, and many pins may share a whole second, so
+        // spread them over that second.
         pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
         count += 1;
         has_pin |= !pin.cid.is_empty();
@@ -165,7 +166,7 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     }
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {
-        // A meta pin names the root of a sharded graph. Its mode means nothing.
+        // A meta pin names the root of a sharded DAG. Its mode means nothing.
         ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) | ("recursive", "") => ForeignPinKind::Recursive,
         ("2" | "pin", "direct") | ("direct", "") => ForeignPinKind::Direct,
         ("8" | "clusterdag-pin" | "16" | "shard-pin" | "indirect", _) => ForeignPinKind::Shard,
@@ -174,7 +175,7 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     pin.created = milliseconds("timestamp", exported.timestamp)?;
     pin.expires = milliseconds("expire_at", exported.expire_at)?;
     if exported.mode.is_some() {
-        // IPFS Cluster derives the mode from it.
+        // IPFS Cluster derives the mode from `max_depth`, so no information is lost.
         exported.others.remove("max_depth");
     }
     let filled = exported.others.into_iter().filter(|(_, value)| !is_empty(value)).map(|(field, _)| field);
@@ -204,7 +205,7 @@ fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String
 /// The metadata key in which a pin request to a blockraft cluster states its expiry.
 const EXPIRY_KEY: &str = "blockraft.expires";
 
-/// The most fields that the warning names.
+/// The maximum number of fields that the warning lists.
 const FIELDS_MAX: usize = 32;
 
 const FIELD_CHARS_MAX: usize = 64;

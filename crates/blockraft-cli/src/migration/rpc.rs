@@ -50,19 +50,19 @@ pub(crate) enum RpcError {
     Refused {
         /// The HTTP status.
         status: u16,
-        /// The words of the server.
+        /// The server's error message.
         message: String,
     },
-    /// The server is something else, as the text shows.
+    /// The server isn't Kubo's RPC API. The string describes the symptom.
     #[error("{0}; {advice}", advice = NOT_RPC)]
     OtherServer(&'static str),
     /// The root of MFS has a CID that the cluster can't store.
     #[error("the root {0} has an invalid or unsupported CID")]
     UnsupportedRoot(String),
-    /// The answer ended too early.
+    /// The response ended too early.
     #[error("the response was truncated")]
     Broken(#[source] hyper::Error),
-    /// The server sends nothing.
+    /// The server sent nothing within the timeout.
     #[error("the server sent nothing for {} seconds", RESPONSE_TIMEOUT.as_secs())]
     Late,
     /// A block is too long.
@@ -71,7 +71,7 @@ pub(crate) enum RpcError {
         /// The limit.
         bytes_max: usize,
     },
-    /// The answer can't be kept in a temporary file.
+    /// The response can't be written to a temporary file.
     #[error("writing a temporary file")]
     Write(#[from] std::io::Error),
 }
@@ -79,7 +79,7 @@ pub(crate) enum RpcError {
 impl KuboRpc {
     /// Checks an address as a user writes it.
     pub(crate) fn new(text: &str) -> Result<Self, CommandError> {
-        // The text may have a password.
+        // Errors don't quote the text, because it may contain a password.
         let usage = |message: &str| CommandError::usage(format!("--from: {message}"));
         // The parser would cut a password at `#`, and take the user name for the host.
         let uri = text.parse::<Uri>().ok().filter(|uri| {
@@ -106,12 +106,12 @@ impl KuboRpc {
         Ok(Self { client, address: address.ok_or_else(malformed)?, authorization, heard: Arc::default() })
     }
 
-    /// A number that grows whenever a part of a block or of another short answer comes.
+    /// A counter that increases whenever data arrives for a block or for another short response.
     pub(crate) fn heard(&self) -> u64 {
         self.heard.load(Ordering::Relaxed)
     }
 
-    /// Ends once nothing was heard for `span`.
+    /// Completes once no data has arrived for `span`.
     pub(crate) async fn silence(&self, span: Duration) {
         let mut before = None;
         while before != Some(self.heard()) {
@@ -120,7 +120,7 @@ impl KuboRpc {
         }
     }
 
-    /// An error, with the address in front.
+    /// Formats an error, prefixed with the server's address.
     pub(crate) fn blame(&self, error: &RpcError) -> String {
         match error {
             RpcError::Unreachable { .. } => format!("{}; check the address, and that Kubo is running", causes(error)),
@@ -140,7 +140,7 @@ impl KuboRpc {
         }
     }
 
-    /// Calls a command, and returns the answer as a stream.
+    /// Calls a command, and returns the response as a stream.
     async fn call(&self, command: &str) -> Result<Incoming, RpcError> {
         let request = Request::post(format!("{}/api/v0/{command}", self.address)).body(Empty::new());
         let mut request = request.expect("the address was checked, and commands are plain ASCII");
@@ -185,7 +185,7 @@ impl KuboRpc {
         self.body(&format!("block/get?arg={cid}&offline=true"), bytes_max).await
     }
 
-    /// The answer to a command; null if the server doesn't implement the command.
+    /// The response to a command; null if the server doesn't implement the command.
     pub(crate) async fn json(&self, command: &str) -> Result<Value, RpcError> {
         match self.body(command, JSON_BYTES_MAX).await {
             Ok(text) if !text.is_empty() => serde_json::from_slice(&text).map_err(|_| NOT_JSON),
@@ -195,7 +195,7 @@ impl KuboRpc {
         }
     }
 
-    /// The root of Kubo's mutable files; `None` without files, or if the server doesn't implement the command.
+    /// The root of Kubo's MFS; `None` without files, or if the server doesn't implement the command.
     pub(crate) async fn mutable_root(&self) -> Result<Option<Cid>, RpcError> {
         let told = self.json("files/stat?arg=/&offline=true").await?;
         if told.is_null() || told.get("Blocks").and_then(Value::as_u64) == Some(0) {

@@ -1,9 +1,9 @@
-//! The Kubos of a move, and which of them is asked for a block.
+//! The Kubo nodes of a migration, and the choice of which to ask for a block.
 //!
-//! They are asked in turn, the quickest first. A silent one is passed over until it answers again.
+//! They are asked one after another, the fastest first. An unresponsive one is skipped until it responds again.
 //!
-//! A Kubo that is down, rejects the credentials or doesn't serve the RPC API isn't used again. Pins that only a silent
-//! Kubo can complete are tried last, except in a dry run, and fail after two minutes without a response.
+//! A Kubo that is down, rejects the credentials or doesn't serve the RPC API isn't used again. Pins that only an
+//! unresponsive Kubo can complete are tried last, except in a dry run, and fail after two minutes without a response.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,22 +31,22 @@ pub(crate) struct KuboSources {
 #[derive(Debug)]
 pub(crate) struct BlockSearch {
     on_silence: OnSilence,
-    /// The sources whose last answer for this pin was no block.
+    /// The sources that didn't return the block when they were last asked for this pin.
     lacking: Mutex<BTreeSet<usize>>,
 }
 
-/// What to do about a block that only a silent Kubo may have.
+/// What to do about a block that only an unresponsive Kubo may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OnSilence {
     Postpone,
     Wait,
 }
 
-/// Why a block didn't come.
+/// Why a block couldn't be fetched.
 #[derive(Debug)]
 pub(crate) enum FetchFailure {
     Postponed,
-    /// With the answer of each Kubo.
+    /// No Kubo returned the block. Holds each Kubo's reason.
     Refused(Vec<String>),
     AllGone(String),
 }
@@ -90,7 +90,7 @@ impl KuboSources {
         Self { all: rpcs.iter().map(source).map(Arc::new).collect(), changes }
     }
 
-    /// Tells when a Kubo answers again, or is given up.
+    /// A receiver that is notified when a Kubo responds again, or is given up.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
@@ -126,7 +126,7 @@ impl KuboSources {
         Err(if are_gone { FetchFailure::AllGone(reasons.join("; ")) } else { FetchFailure::Refused(reasons) })
     }
 
-    /// The sources with their places, by the time that one more block would take.
+    /// The sources with their indexes, sorted by the estimated time for one more block.
     fn order(&self, search: &BlockSearch) -> Vec<(usize, &Arc<KuboSource>)> {
         let mut order: Vec<_> = self.all.iter().enumerate().collect();
         order.sort_by_cached_key(|(index, source)| {
@@ -142,7 +142,7 @@ impl KuboSource {
         self.state.lock().clone()
     }
 
-    /// `None` if the source is silent.
+    /// `None` if the source is unresponsive.
     async fn ask_briefly(self: &Arc<Self>, cid: &Cid) -> Option<Result<Block, String>> {
         if self.state() == SourceState::Silent {
             return None;
@@ -154,7 +154,7 @@ impl KuboSource {
         }
         if self.state() == SourceState::Responding {
             *self.state.lock() = SourceState::Silent;
-            // One request stays, to learn whether the source comes back.
+            // Keep one request running, to detect when the source responds again.
             let source = Arc::clone(self);
             let cid = cid.clone();
             tokio::spawn(async move { drop(source.ask(&cid).await) });

@@ -1,4 +1,4 @@
-//! Requests about imports, collection and references that only the client `admin` may make.
+//! Requests about imports, GC and references that only the client `admin` may make.
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, ClientConfig, Consistency, DagError, PinOptions, ReferenceChange};

@@ -1,4 +1,4 @@
-//! Backups in a folder: of a cluster under load, of single roots, and with damage.
+//! Backups in a directory: of a cluster under load, of single roots, and with damage.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::harness::{SingleNode, run_in};
 use crate::trio::{Trio, free_addresses};
 
-/// Stores one of everything, and returns the root of the folder.
+/// Stores one of everything, and returns the root of the directory.
 fn fill(trio: &Trio) -> String {
     fs::create_dir(trio.dir().join("site")).unwrap();
     for page in ["first", "second"] {
@@ -99,7 +99,7 @@ fn backups_under_writes_gc_and_a_killed_leader_have_the_state_of_their_position(
         assert_eq!(run.code, 0, "{arguments:?}: {}", run.stderr);
         run.objects()
     };
-    // A collection that the leader's death interrupts reports an unknown outcome, so the two take turns.
+    // A GC run reports an unknown outcome if the leader is killed meanwhile, so the two must not overlap.
     let collecting = parking_lot::Mutex::new(());
     let mut running = vec![1, 2, 3];
     let (settings, backups) = thread::scope(|scope| {
@@ -259,7 +259,7 @@ fn a_backup_replaces_a_damaged_pack_that_it_would_reuse() {
     assert_eq!(node.done(&["backup", "verify", "safe"]).len(), 2);
 }
 
-/// The archive has a target of format 1, and the cluster's answers at the time of its backup.
+/// The archive has a target of format 1, and the cluster's responses at the time of its backup.
 #[test]
 fn a_backup_of_the_first_format_restores() {
     let mut trio = Trio::start();

@@ -1,4 +1,4 @@
-//! The commands about the bucket, with a folder as the bucket.
+//! The commands about the bucket, with a directory as the bucket.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -98,7 +98,7 @@ fn a_wait_names_the_problem_and_outlasts_the_leader() {
     trio.done(&["bucket", "attach", &bucket]);
     let away = format!("{bucket}-away");
     fs::rename(&bucket, &away).unwrap();
-    // A file in its place, since a write would make the folder anew.
+    // Replace it with a file, since a write would recreate the directory.
     fs::write(&bucket, "").unwrap();
     trio.put(&vec![1; 50_000]);
     let leader = trio.leader();
@@ -184,7 +184,7 @@ fn begin(trio: &mut Trio, arguments: &[&str], text: &str) {
     trio.wait_until(text, |trio| trio.traces(COMMAND).contains(text));
 }
 
-/// Makes a folder in `parent`, and returns its absolute path.
+/// Creates a directory in `parent`, and returns its absolute path.
 pub(crate) fn new_bucket(parent: &Path) -> String {
     let bucket = parent.join("cold");
     fs::create_dir(&bucket).unwrap();

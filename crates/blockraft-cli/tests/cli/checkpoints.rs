@@ -1,4 +1,4 @@
-//! The backup commands with the folder of a cluster in a bucket.
+//! The backup commands with a cluster's prefix in a bucket.
 
 use std::fs;
 

@@ -66,7 +66,7 @@ fn the_pinning_service_keeps_two_cid_versions_apart_and_lists_them_as_given() {
     assert!(after_gc(&http, &v1).contains("could not find"));
 }
 
-/// Adds [`CONTENT`] with further options, and returns both spellings of the root.
+/// Adds [`CONTENT`] with further options, and returns both CID versions of the root.
 pub(crate) fn add(http: &HttpClient, options: &str) -> [String; 2] {
     let added = http.upload(&format!("add?quieter=true{options}"), CONTENT.as_bytes()).done();
     cid_versions(added[0]["Hash"].as_str().unwrap())
@@ -78,7 +78,7 @@ pub(crate) fn cid_versions(cid: &str) -> [String; 2] {
     [Cid::v0(multihash).unwrap(), Cid::v1(Codec::DAG_PB, multihash)].map(|cid| cid.to_string())
 }
 
-/// Collects, and returns the answer of `cat`.
+/// Runs GC, and returns the response to `cat`.
 pub(crate) fn after_gc(http: &HttpClient, cid: &str) -> String {
     http.rpc("repo/gc").done();
     http.rpc(&format!("cat?arg={cid}")).text().to_owned()

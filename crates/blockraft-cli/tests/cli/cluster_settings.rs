@@ -1,4 +1,4 @@
-//! The settings that a cluster holds, at members that were away, wiped or restored.
+//! The settings that a cluster holds, at members that were down, wiped or restored.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::harness::{SingleNode, TEST_TIMEOUT, shell, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::{Trio, free_addresses};
 
-/// The status of an answer of a container's gateway, as soon as that listens.
+/// The response status from a container's gateway, once the gateway is listening.
 fn status(deployment: &Deployment, number: u64, host: &str, path: &str) -> u16 {
     let gateway = HttpClient::from_traces(&deployment.line_with(number, "serving_http api=\"gateway\"")).unwrap();
     let gateway = HttpClient::at(([127, 0, 0, 1], gateway.address.port()).into());

@@ -15,7 +15,7 @@ use xtask::live::signal::Signal;
 use crate::deployment::Deployment;
 use crate::harness::{Run, SingleNode, shell};
 
-/// Starts the containers in an order, and puts a block.
+/// Starts the containers in the given order, and puts a block.
 fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
     order.into_iter().for_each(|number| deployment.start(number));
     deployment.until_healthy();

@@ -1,4 +1,5 @@
-//! Runs the containers of the files in `deploy` as processes: folders stand for mounts, and loopback ports for hosts.
+//! Runs the containers of the files in `deploy` as processes: directories stand for mounts, and loopback ports for
+//! hosts.
 
 use std::fs;
 use std::ops::{Deref, DerefMut};
@@ -140,11 +141,11 @@ impl Deployment {
         }
         assert_eq!(PROBES.map(|probe| text(&template[probe]["httpGet"]["scheme"])), ["HTTPS"; 3]);
         let mode = pod["volumes"][0]["secret"]["defaultMode"].as_i64().unwrap();
-        // With `fsGroup`, the folder of a mount hands its group down.
+        // With `fsGroup`, files inherit the group of the mounted directory.
         deployment.with_certificate([0o2755, u32::try_from(mode).unwrap()])
     }
 
-    /// Writes the folder `tls`, with the modes of folder and key.
+    /// Writes the directory `tls`, with the given modes for the directory and the key.
     fn with_certificate(mut self, modes: [u32; 2]) -> Self {
         let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::create_dir(self.path("tls")).unwrap();
@@ -162,7 +163,7 @@ impl Deployment {
         self.containers[number as usize].variables.push((name.to_owned(), value.to_owned()));
     }
 
-    /// A path in the working folder of all containers.
+    /// A path in the working directory of all containers.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir().join(name)
     }

@@ -119,7 +119,7 @@ fn get_tells_of_skipped_modes() {
 #[test]
 fn a_signal_leaves_no_unfinished_copy() {
     let node = SingleNode::start();
-    // Neither command ends before the signal: one has a million folders to write, the other 20,000 blocks.
+    // Neither command ends before the signal: one has a million directories to write, the other 20,000 blocks.
     let mut root = put_directory(&node, Vec::new(), None);
     for _ in 0..3 {
         let link = |name: u8| PbLink { name: Some(name.to_string().into()), cid: root.parse().unwrap(), size: Some(0) };

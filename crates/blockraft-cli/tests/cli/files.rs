@@ -11,7 +11,7 @@ const HELLO: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e
 const EMPTY_DIRECTORY: &str = "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354";
 const ABSENT: &str = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
 
-/// A folder with a long file, an empty file, a link, an empty folder and a hidden file.
+/// A directory with a long file, an empty file, a link, an empty directory and a hidden file.
 fn make_tree(tree: &Path) -> Vec<u8> {
     let long: Vec<u8> = (0..700_000_u32).flat_map(|n| (n / 3).to_le_bytes()).collect();
     fs::create_dir_all(tree.join("below/empty")).unwrap();
@@ -115,7 +115,7 @@ fn a_directory_is_added_listed_read_and_got_back() {
     assert_eq!(node.run(&["get", &format!("/ipfs/{HELLO}"), "--output", "-"]).stdout, b"hello world");
 }
 
-/// Names, contents and links below a folder.
+/// Names, contents and links below a directory.
 fn snapshot(dir: &Path) -> Vec<(String, Option<Vec<u8>>)> {
     let mut found = Vec::new();
     let mut dirs = vec![dir.to_owned()];
@@ -191,7 +191,7 @@ fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
     assert_eq!(fs::read(path("link")).unwrap(), b"hello world");
     assert_eq!(fs::read(path("mine")).unwrap(), b"mine");
 
-    // A folder can take the place of a file, too.
+    // A directory can replace a file, too.
     let dir = make_directory(&node, &["hello"]);
     fs::write(path("link"), b"a file").unwrap();
     let got = node.run(&["get", &format!("{dir}/"), "--output", "link", "--force"]);
@@ -222,7 +222,7 @@ fn names_from_outside_neither_leave_the_directory_nor_write_on_the_terminal() {
     assert_eq!(left, ["blockraft-data"]);
 }
 
-/// Puts a folder with entries of any name, all "hello world".
+/// Puts a directory with entries of any name, all "hello world".
 fn make_directory(node: &SingleNode, names: &[&str]) -> String {
     let links: Vec<_> = names.iter().map(|name| json!({ "Hash": { "/": HELLO }, "Name": name, "Tsize": 11 })).collect();
     let value = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": links });
@@ -248,7 +248,7 @@ fn a_dag_is_exported_and_imported_by_another_node() {
     assert!(!imported.stderr.contains(" 0 already present"), "{}", imported.stderr);
     assert!(target.run(&["export", &root]).stdout == exported.stdout);
 
-    // Without one of its blocks, the graph isn't whole.
+    // Without one of its blocks, the DAG is incomplete.
     assert_eq!(target.run(&["rm", HELLO]).code, 0);
     let lacking = target.run(&["export", &root]);
     assert!(lacking.code == 3 && lacking.stderr.contains(HELLO), "{}", lacking.stderr);

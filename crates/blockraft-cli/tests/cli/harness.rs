@@ -20,7 +20,7 @@ use crate::http_client::{HTTP_API, HttpClient};
 ///
 /// Dropping the value kills the processes. If the test has failed, it also prints their logs.
 pub(crate) struct Fixture {
-    /// The logs are outside of the folder, whose contents some tests check.
+    /// The logs are outside of the directory, whose contents some tests check.
     processes: BTreeMap<u64, (Daemon, NamedTempFile)>,
     dir: TempDir,
 }

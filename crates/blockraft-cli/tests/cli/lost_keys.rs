@@ -1,4 +1,4 @@
-//! A lost key is refused by all nodes until it is taken back.
+//! All nodes refuse a revoked key until the revocation is undone.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::harness::{Run, SingleNode};
 use crate::trio::Trio;
 
-/// Whether the client of a folder is refused by each of the nodes, and hears why.
+/// Whether each node refuses the client with these credentials, and tells it why.
 fn is_refused(trio: &Trio, client: &str) -> bool {
     (1..=3).all(|node| {
         let Run { code, stderr, .. } = trio.run(&["ls", "--client", client, "--node", &node.to_string()]);

@@ -1,4 +1,4 @@
-//! Tests of the built program against a lone node and clusters of three.
+//! Tests of the built program against a single node and clusters of three.
 
 #![expect(clippy::unwrap_used, reason = "in a test, a panic is how a claim fails")]
 

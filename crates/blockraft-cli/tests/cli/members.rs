@@ -203,7 +203,7 @@ fn a_restored_node_that_started_alone_ends_when_one_who_remembers_comes_later_an
         assert!(said.contains(&format!("node {node} is behind its own past: node {leader} has seen it")), "{said}");
     }
 
-    // If no other node is left, the operator may go on with the restored one.
+    // If no other node is left, the operator may continue with the restored one.
     let data = format!("blockraft-data/node-{node}");
     let lost: Vec<_> = (1..=3).filter(|other| *other != node).map(|other| other.to_string()).collect();
     let other = lost.iter().find(|other| **other != leader.to_string()).unwrap();

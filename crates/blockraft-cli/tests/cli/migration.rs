@@ -1,4 +1,4 @@
-//! Taking blocks and pins over from Kubo: from a running one, from one with faults, and from its repository.
+//! Migrating blocks and pins from Kubo: from a running node, from a faulty one, and from its repository.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -13,7 +13,7 @@ use xtask::live::ports::free_address;
 use crate::cars::{identity, list_of};
 use crate::harness::{Run, SingleNode};
 
-/// A lone node that answers Kubo's RPC, and the address.
+/// A single node that serves Kubo's RPC, and its address.
 pub(crate) fn serve_rpc() -> (SingleNode, String) {
     let (node, http) = SingleNode::start_with_http();
     (node, format!("http://{}", http.address))
@@ -40,7 +40,7 @@ fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
 
     let moved = target.run(&["import", "--from", &address]);
     assert_eq!(moved.code, 0, "{}", moved.stderr);
-    // Kubo's clients know a folder by its CIDv0.
+    // Kubo's clients know a directory by its CIDv0.
     let lines: Vec<&str> = moved.text().lines().collect();
     assert!(lines.len() == 2 && lines[0] == direct && lines[1].ends_with("  my tree"), "{lines:?}");
     assert!(moved.stderr.contains("2 pins taken over, 0 were there already, 0 failed"), "{}", moved.stderr);
@@ -64,7 +64,7 @@ fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
     assert_eq!((&repaired["pinned"], &repaired["blocks"], &repaired["bytes"]), (&json!(1), &json!(1), &json!(5)));
 }
 
-/// A server that answers each command with a status and bytes, and records the commands and their credentials.
+/// A server that responds to each command with a status and bytes, and records the commands and their credentials.
 pub(crate) struct Mock {
     pub(crate) address: SocketAddr,
     pub(crate) asked: Arc<Mutex<Vec<String>>>,

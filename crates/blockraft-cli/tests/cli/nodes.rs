@@ -102,7 +102,7 @@ fn a_node_takes_as_many_open_files_as_it_may_have_and_says_so() {
     assert!(traces.contains("open_files_granted granted=128"), "{traces}");
 }
 
-/// Stores may take long to open, or hang in a disk. A pipe in place of the file `witness` simulates the delay.
+/// Stores may take long to open, or hang on a faulty disk. A pipe in place of the file `witness` simulates the delay.
 #[test]
 fn a_node_that_is_still_starting_stops_as_told() {
     let mut node = SingleNode::start();

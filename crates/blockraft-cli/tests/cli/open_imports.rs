@@ -1,4 +1,4 @@
-//! The imports of uploads that never finish, and what collection does about them.
+//! The imports of uploads that never finish, and how GC treats them.
 
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt;

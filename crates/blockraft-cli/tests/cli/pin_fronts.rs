@@ -35,7 +35,7 @@ pub(crate) trait Front {
     fn view(&self) -> View;
 }
 
-/// The answer to a change.
+/// The response to a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Said {
     Pinned,
@@ -60,9 +60,9 @@ pub(crate) enum Removal {
 pub(crate) enum View {
     /// Each pin, spelled as given.
     Full,
-    /// Roots have version 1, and two spellings appear once.
+    /// Roots are listed as CIDv1, and both CID versions of a root appear as one entry.
     Merged,
-    /// As Kubo: the newest name of a pin, one covering root, and the same answer to new and repeated pins.
+    /// As Kubo: the newest name of a pin, one covering root, and the same response to new and repeated pins.
     Rpc,
 }
 
@@ -92,7 +92,7 @@ impl Rules {
     }
 }
 
-/// A lone node in memory.
+/// A single node in memory.
 pub(crate) struct NodeFront {
     node: Node,
     rules: Rules,

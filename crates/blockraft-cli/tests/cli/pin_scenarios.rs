@@ -45,7 +45,7 @@ fn a_front_end_with_the_wrong_rules_is_found() {
     }
 }
 
-/// The steps of all scenarios whose answers differ from the table.
+/// The steps of all scenarios whose responses differ from the table.
 fn faults(front: &dyn Front, rules: Rules) -> Vec<String> {
     let mut faults = Vec::new();
     for (title, steps) in SCENARIOS {

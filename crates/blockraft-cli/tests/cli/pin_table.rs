@@ -33,7 +33,7 @@ pub(crate) enum Name {
     Inlined,
 }
 
-/// A request with its expected answer.
+/// A request with its expected response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Step {
     Put(Name),
@@ -43,7 +43,7 @@ pub(crate) enum Step {
     List(&'static [(Name, PinExtent, &'static str)]),
     /// The roots of the pins that cover a block.
     Covering(Name, &'static [Name]),
-    /// A collection leaves exactly these blocks.
+    /// GC leaves exactly these blocks.
     GcKeeps(&'static [Name]),
     /// Steps under the native rules only.
     Native(&'static [Self]),

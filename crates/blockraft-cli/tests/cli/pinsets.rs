@@ -37,7 +37,7 @@ fn responder(blocks: Vec<Block>) -> impl Fn(&str) -> (u16, Vec<u8>) {
     }
 }
 
-/// As [`kubo`], but the first request for the block `text` gets no answer.
+/// As [`kubo`], but the first request for the block `text` gets no response.
 fn kubo_silent_once(blocks: impl IntoIterator<Item = Block>, text: &str) -> Mock {
     let response = responder(blocks.into_iter().collect());
     let cid = cid(text);

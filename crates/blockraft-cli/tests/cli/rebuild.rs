@@ -1,4 +1,4 @@
-//! `serve` goes on after damage to the catalog, and names the cure for other damage.
+//! `serve` continues after damage to the catalog, and gives advice for other damage.
 
 use std::fs;
 

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::harness::{SingleNode, run_in};
 use crate::trio::{Trio, free_addresses};
 
-/// Two of three nodes are lost for ever. The third goes on with every acknowledged block, two new nodes join, and a
+/// Two of three nodes are lost for ever. The third continues with every acknowledged block, two new nodes join, and a
 /// lost node that comes back is told of its removal.
 #[test]
 fn one_of_three_goes_on_alone_and_grows_again() {
@@ -23,7 +23,7 @@ fn one_of_three_goes_on_alone_and_grows_again() {
     assert!(running.stderr.contains("is in use by another process"), "{}", running.stderr);
 
     (1..=3).for_each(|node| trio.kill(node));
-    // Only entries on a majority were acknowledged, so the operator goes on with the furthest node.
+    // Only entries on a majority were acknowledged, so the operator continues with the most up-to-date node.
     let directories = [1, 2, 3].map(|node| format!("blockraft-data/node-{node}"));
     let [one, two, three] = directories.each_ref().map(String::as_str);
     let surveys = trio.done(&["recover", "--data", one, "--data", two, "--data", three]);

@@ -90,7 +90,7 @@ fn unpack() -> TempDir {
     dir
 }
 
-/// A folder with the archive of a released commit.
+/// A directory with the archive of a released commit.
 pub(crate) fn unpacked(commit: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let archive = File::open(format!("{}/../../tests/released/{commit}.tar.xz", env!("CARGO_MANIFEST_DIR"))).unwrap();
@@ -98,7 +98,7 @@ pub(crate) fn unpacked(commit: &str) -> TempDir {
     dir
 }
 
-/// The answers of a node, in the form of `state.txt`.
+/// The responses of a node, in the form of `state.txt`.
 fn state(trio: &Trio, node: u64) -> String {
     state_by(&|line| {
         let run = trio.run(&format!("{line} --node {node}").split(' ').collect::<Vec<_>>());

@@ -5,7 +5,7 @@
 //! cluster alone.
 //!
 //! The logs name fixed ports and an S3 bucket. So the members run in this process, over a network in memory, and get a
-//! folder as their bucket.
+//! directory as their bucket.
 
 mod denylists_and_keys;
 mod members;
@@ -133,7 +133,7 @@ impl Archive {
         self.runtime.block_on(try_join_all(servers.into_iter().map(Server::shutdown))).unwrap();
     }
 
-    /// The answers of a server, in the form of `state.txt`.
+    /// The responses of a server, in the form of `state.txt`.
     fn state(&self, server: &Server, client: &str) -> String {
         self.runtime.block_on(server.node().count(Consistency::Linearizable)).unwrap();
         let run = |line: &str| self.run(&format!("{line} --client {client} --node {}", server.id().0));
@@ -206,7 +206,7 @@ impl Archive {
         );
     }
 
-    /// The ids and times are those that the release answers.
+    /// The ids and times are those that the release returns.
     fn assert_index_has_the_pins(&self, server: &Server, client: &str) {
         let pins = server.node().pin_set();
         let count = || self.runtime.block_on(pins.count(&PinQuery::default(), Consistency::Linearizable)).unwrap();
@@ -284,7 +284,7 @@ fn added_state(run: &dyn Fn(&str) -> Run) -> String {
     [sorted("ref keep site"), settings.concat(), sorted("pin ls --owner one"), sorted("pin ls --owner two")].concat()
 }
 
-/// Opens a folder in place of `s3://released`.
+/// Opens a directory in place of `s3://released`.
 #[derive(Debug)]
 struct BucketDirectory(PathBuf);
 
@@ -296,7 +296,7 @@ impl BucketOpener for BucketDirectory {
     }
 }
 
-/// The folders with backups and with checkpoints.
+/// The directories with backups and with checkpoints.
 const SOURCES: [&str; 2] = ["backups", "bucket/cold"];
 
 /// The number of blocks in `state.txt`.

@@ -25,7 +25,7 @@ fn put_long_file(nodes: &Trio, options: &[&str]) -> (Child, Lines<BufReader<Chil
 fn no_put_ends_unknown_when_the_leader_is_killed_in_the_middle() {
     let mut nodes = Trio::start();
     let leader = nodes.leader();
-    // With 16 puts at once, some lose their answer in nearly every run.
+    // With 16 puts at once, some lose their response in nearly every run.
     let (mut putting, mut lines) = put_long_file(&nodes, &["--jobs", "16"]);
     let first = lines.next().unwrap().unwrap();
     nodes.kill(leader);

@@ -1,4 +1,4 @@
-//! Fetches, IPNS keys and names, between lone nodes on loopback.
+//! Fetches, IPNS keys and names, between single nodes on loopback.
 
 use std::fs;
 use std::io::{BufRead, BufReader};

@@ -13,7 +13,7 @@ use xtask::live::ports;
 use crate::harness::{Fixture, TEST_TIMEOUT, program, run_in, wait_until};
 use crate::http_client::HTTP_API;
 
-/// A cluster in a temporary folder; its processes are killed when the value is dropped.
+/// A cluster in a temporary directory; its processes are killed when the value is dropped.
 ///
 /// Nodes with odd ids run their tasks on one thread, and nodes with even ids on two workers.
 pub(crate) struct Trio {
@@ -55,7 +55,7 @@ impl Trio {
         self.done(&["status", "--wait", "60"]).iter().find_map(|node| node["leader"].as_u64()).unwrap()
     }
 
-    /// Starts the nodes in `blockraft-data` of a folder.
+    /// Starts the nodes in `blockraft-data` below `dir`.
     pub(crate) fn start_in(dir: TempDir) -> Self {
         let mut trio = Self { fixture: Fixture::new(dir) };
         (1..=3).for_each(|node| trio.serve(node));

@@ -22,11 +22,11 @@ pub enum DeleteError {
     /// The delete was not carried out. Try again later.
     #[error("the block was not deleted")]
     Unavailable(#[source] Unavailable),
-    /// No attempt was answered. The delete may still be carried out, until a later write of the same block by this
+    /// No attempt got a response. The delete may still be carried out, until a later write of the same block by this
     /// client is done.
     #[error("whether the block was deleted is unknown: node {node} took the request, and no outcome came back")]
     Unknown {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
     /// An identity CID contains its bytes, so no stored block can be deleted.
@@ -35,10 +35,10 @@ pub enum DeleteError {
     /// A pin covers the block, which was not deleted. Remove the pin first.
     #[error("a pin holds the block")]
     HeldByPin,
-    /// The cluster refuses the delete for good, and nothing was done.
+    /// The cluster permanently refuses the delete, and nothing was done.
     #[error("node {node} refuses the delete: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,

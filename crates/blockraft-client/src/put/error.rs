@@ -17,13 +17,13 @@ pub enum PutError {
     /// The put was not carried out. Try again later.
     #[error("the block was not put")]
     Unavailable(#[source] Unavailable),
-    /// No answer came: the block may be visible, or become visible later.
+    /// No response came: the block may be visible, or become visible later.
     ///
-    /// [`stat`](crate::Client::stat) tells only the present state. Another put is harmless unless a client deletes the
-    /// block in between.
+    /// [`stat`](crate::Client::stat) reports only the current state. Another put is harmless unless a client deletes
+    /// the block in between.
     #[error("whether the block was put is unknown: node {node} took it, and no outcome came back")]
     Unknown {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
     },
     /// The block is longer than the cluster accepts, and was not put.
@@ -36,10 +36,10 @@ pub enum PutError {
         /// The length of the longest accepted block in bytes.
         bytes_max: u64,
     },
-    /// The cluster refuses the put for good, and nothing was done.
+    /// The cluster permanently refuses the put, and nothing was done.
     #[error("node {node} refuses the put: {reason}")]
     Refused {
-        /// The member asked.
+        /// The member that got the request.
         node: NodeId,
         /// The reason.
         reason: GiveUpReason,

@@ -1,8 +1,9 @@
-//! The outcomes of a batch that was put in part, or was under way when a disk filled up.
+//! Determines the outcomes of a batch that was partly applied, or was in flight when a disk filled up.
 //!
-//! A node may answer such a batch too late, or call the whole outcome unknown. So each block is asked for alone, in its
-//! turn. If that fails too, a command without effect takes the turn: a session carries out one command per turn, so the
-//! put never happens then. If the turn is taken already, the session has the outcome of the put.
+//! A node may respond to such a batch too late, or report the whole outcome as unknown. So the client retries each
+//! block alone, with its request id. If that fails too, the client sends a no-op command with that request id. A
+//! session applies only one command per request id, so the put can then never happen. If the request id is already
+//! used, the session has the outcome of the put.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,8 @@ impl<'a> PartialPutOutcomes<'a> {
         Self { pool, started }
     }
 
-    /// `node` has left the outcome of the batch open, whose first turn is `first`.
+    /// Determines each block's outcome after `node` has left the batch's outcome unknown. `first` is the request id of
+    /// the first block.
     pub(super) async fn run(
         self,
         first: RequestId,
@@ -58,7 +60,7 @@ impl<'a> PartialPutOutcomes<'a> {
                 }
                 Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
             }
-            // The protocol has one refusal for a taken turn and an expired session.
+            // The protocol uses the same refusal for a used request id and for an expired session.
             Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                 self.outcome(&put, &mut RetryState::new(STEP_TIME)).await.map(Ok)
             }
@@ -74,8 +76,8 @@ impl<'a> PartialPutOutcomes<'a> {
     }
 }
 
-/// The most time that a put gets beyond its last attempt.
+/// The maximum extra time that a put gets after its last attempt.
 pub(super) const OUTCOME_QUERY_TIME: Duration = Duration::from_secs(30);
 
-/// The time for the attempts of one request. After a refusal for lack of room, the last answer may come later.
+/// The time for all attempts of one request. After a refusal for lack of space, the last response may come later.
 const STEP_TIME: Duration = Duration::from_secs(3);

@@ -30,7 +30,7 @@ struct Setting {
 }
 
 impl Setting {
-    /// `reply` gets the count of node 2's writes, and may replace that node's answer.
+    /// `reply` gets the count of node 2's writes, and may replace that node's response.
     async fn new(others: UnlistedMembers, reply: fn(usize) -> Option<Reply>) -> Self {
         let leader = Arc::new(AtomicU64::new(2));
         let is_cut_off = Arc::new(AtomicBool::new(false));
@@ -55,7 +55,7 @@ impl Setting {
         let nodes = Cluster::new([1, 2, 3].map(script));
         let client = nodes.client_of(&[1, 2, 3], ClientOptions { others, requests_max: 1, ..ClientOptions::default() });
         client.route_small_writes_to_leader(true);
-        // The first answer after this time makes the client ask who leads.
+        // The first response after this time makes the client ask who leads.
         advance(Duration::from_secs(3)).await;
         Self { nodes, client, leader, is_cut_off, next: 0 }
     }
@@ -65,14 +65,14 @@ impl Setting {
         Block::hash(HashCode::Sha2_256, self.next.to_le_bytes().repeat(bytes / 8))
     }
 
-    /// Puts a block, and returns the node that answered.
+    /// Puts a block, and returns the node that responded.
     async fn put(&mut self, bytes: usize) -> u64 {
         let block = self.block(bytes);
         self.client.put(block).await.unwrap();
         self.answerer().await
     }
 
-    /// Puts so many small blocks, and returns the node that answered last.
+    /// Puts so many small blocks, and returns the node that responded last.
     async fn puts(&mut self, count: usize) -> u64 {
         for _ in 1..count {
             self.put(8).await;
@@ -194,7 +194,7 @@ async fn a_write_that_fails_at_the_leader_is_repeated_and_closes_the_route_for_a
     }
 }
 
-/// Answers the first ten writes at once, and later writes after five seconds.
+/// Responds to the first ten writes at once, and to later writes after five seconds.
 fn slow(writes: usize) -> Option<Reply> {
     let result = OperationResult::Put { outcomes: vec![PutOutcome::Created] };
     (writes > 10).then_some(Reply::After(Duration::from_secs(5), Response::Success { position: at(1), result }))

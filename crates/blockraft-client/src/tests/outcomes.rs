@@ -53,7 +53,7 @@ async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_gets_a_r
     assert!(matches!(never, Err(PutError::Unavailable(_))), "{never:?}");
 }
 
-/// The turn of the first block in each write that a node received.
+/// The request id of the first block in each write that a node received.
 fn request_ids(nodes: &Cluster, node: u64) -> Vec<RequestId> {
     let request_id = |request: &Request| match request.operation {
         Operation::PutInSession { request_id, .. } | Operation::DeleteInSession { request_id, .. } => request_id,

@@ -66,7 +66,7 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
     assert_eq!(multihashes, &[names[1]]);
 }
 
-/// Sends a single block per answer.
+/// Sends a single block per response.
 fn terse(blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + use<> {
     let mut all = honest(1, blocks);
     move |request| {

@@ -37,7 +37,7 @@ pub(super) enum Life {
     RefusesHandshakes,
     /// The process stands still, or the network drops everything.
     Stopped,
-    /// The node is up, and every answer takes this long on its way.
+    /// The node is up, and every response takes this long on its way.
     Distant(Duration),
     /// The node is up, but its own data saturates the line, and no other packets get through.
     Drowned,
@@ -79,10 +79,10 @@ pub(super) type Delivery = fn(u64) -> Option<u64>;
 /// The [`Delivery`] of a node whose puts wait for uploads.
 pub(super) const PACED: Option<u64> = Some(u64::MAX);
 
-/// The answer of a node to a request about the bucket, and the seconds that it takes.
+/// A node's response to a request about the bucket, and the seconds that it takes.
 pub(super) type BucketScript = fn(NodeId) -> (BucketResult, u64);
 
-/// The answer of a node to a request about the IPFS network; `None` if the node doesn't know the request.
+/// A node's response to a request about the IPFS network; `None` if the node doesn't know the request.
 pub(super) type SwarmScript = Arc<dyn Fn(u64, SwarmOperation) -> Option<SwarmResult> + Send + Sync>;
 
 struct Node {
@@ -110,7 +110,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Nodes that answer according to a script.
+    /// Nodes that respond according to a script.
     pub(super) fn new<S: FnMut(&Request) -> Reply + Send + 'static>(scripts: impl IntoIterator<Item = S>) -> Self {
         let node = |(index, script): (usize, S)| {
             let script: Script = Box::new(script);

@@ -15,7 +15,7 @@ fn block(number: usize) -> Block {
     Block::hash(HashCode::Sha2_256, number.to_le_bytes().to_vec())
 }
 
-/// A node that delays its first answers by these times, and further answers not at all.
+/// A node that delays its first responses by these times, and further responses not at all.
 fn slow(
     times: impl IntoIterator<Item = Duration, IntoIter: Send + 'static>,
 ) -> impl FnMut(&Request) -> Reply + Send + 'static {
@@ -97,7 +97,7 @@ async fn a_write_begins_behind_those_that_were_abandoned_and_go_on_for_others() 
     assert!(deleted >= 3_000 * MS, "{deleted:?}");
 }
 
-/// The same when the abandoned write had a request of its own, and an older write of another block is unanswered.
+/// The same when the abandoned write had a request of its own, and an older write of another block has no response yet.
 #[tokio::test(start_paused = true)]
 async fn a_write_begins_behind_older_ones_if_its_block_was_abandoned() {
     let nodes = Cluster::new([slow([Duration::ZERO, 3_000 * MS, 2_000 * MS])]);
@@ -212,7 +212,7 @@ async fn callers_of_a_shared_request_learn_that_nothing_was_written() {
 async fn only_after_a_lack_of_space_the_last_attempt_waits_for_its_response() {
     for (reason, is_refused) in [(RetryLaterReason::DiskFull, true), (RetryLaterReason::NoLeader, false)] {
         let refusal = Response::Refused(Refusal::RetryLater { reason });
-        // The fourth answer comes after the deadline of 30 s.
+        // The fourth response comes after the deadline of 30 s.
         let nodes = Cluster::new([move |request: &Request| match request.operation {
             Operation::PutInSession { .. } => Reply::After(Duration::from_secs(8), refusal.clone()),
             _ => honest(1, &[])(request),

@@ -1,4 +1,4 @@
-//! Tests of nodes over QUIC on loopback: members serve, and strangers are refused.
+//! Tests of nodes over QUIC on loopback: members serve, and unknown peers are refused.
 
 use std::fs;
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
+//! Records in the cluster that its last backup left out keys. The record is a reference that holds their number, and
+//! exists only if keys were left out.
 
 use blockraft_catalog::{ReferenceTarget, Reserved};
 use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
@@ -21,7 +22,7 @@ pub(super) async fn record(client: &Client, backup: &BackupManifest) -> Result<(
         return Ok(());
     }
     match client.change_reference(ReferenceChange { name: NAME.into(), expected, target }).await {
-        // Another backup has just ended.
+        // Another backup has just finished and updated the record.
         Err(DagError::ReferenceDiffers) => Ok(()),
         changed => changed,
     }

@@ -56,7 +56,8 @@ fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
 
 /// Makes the new cluster's records supersede those that the old cluster published after `backup_time`.
 ///
-/// A publisher that finds such a record would outbid it, but routers and caches may have records that it can't find.
+/// A publisher that finds such a record would use a higher sequence number, but routers and caches may have records
+/// that it can't find.
 pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time: u64) -> Result<(), anyhow::Error> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut after = None;
@@ -83,8 +84,8 @@ pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time
 /// The reference, the sequence offset and the other fields of `NameBinding` in `blockraft-swarm`.
 type NameBinding = (String, u64, (u32, u32, bool));
 
-/// A sequence number grows with the log, by less than one per microsecond, and `name publish` raises it to the time
-/// in microseconds.
+/// Returns the binding with a raised sequence offset. A sequence number grows with the log, by less than one per
+/// microsecond, and `name publish` raises it to the time in microseconds.
 fn raised(binding: &ReferenceTarget, then: Duration, now: Duration) -> Option<ReferenceTarget> {
     let (reference, offset, rest) = binding.record::<NameBinding>().ok()?;
     let micros = |time: Duration| u64::try_from(time.as_micros()).ok();
@@ -92,7 +93,7 @@ fn raised(binding: &ReferenceTarget, then: Duration, now: Duration) -> Option<Re
     ReferenceTarget::of_record(&(reference, offset, rest)).ok()
 }
 
-/// With a number behind them, this many letters of four bytes still fit into the name of a key.
+/// This many characters of four bytes each, plus a numeric suffix, still fit into a key name.
 const STEM_LETTERS_MAX: usize = 14;
 
 const PAGE: usize = 100;

@@ -21,18 +21,20 @@ use crate::backup::packer::RestorePacker;
 use crate::backup::repository::{BackupManifest, MissingBlocks, OnMissingBlocks, OutageRetry, Repository};
 use crate::backup::unfinished::UnfinishedRestore;
 
-/// The folder that a restored cluster takes from its original, with all packs.
+/// The bucket prefix that a restored cluster takes over from the original cluster, with all its packs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketTakeover {
-    /// The name of the folder in [the bucket](crate::backup::RestoreOptions::bucket). The checkpoint must be from there.
+    /// The name of the prefix in [the bucket](crate::backup::RestoreOptions::bucket). The checkpoint must come from
+    /// that prefix.
     pub folder: String,
-    /// How long a running original has to answer; 45 seconds by default. Members look twice a minute.
+    /// How long to wait for a response from the original cluster, in case it is still running; 45 seconds by default.
+    /// Its members check twice a minute.
     pub wait: Duration,
 }
 
 impl BucketTakeover {
-    /// The takeover of the folder with this name.
+    /// Creates a takeover of the prefix with this name.
     #[must_use]
     pub fn new(prefix: impl Into<String>) -> Self {
         Self { folder: prefix.into(), wait: Duration::from_secs(45) }
@@ -75,7 +77,8 @@ impl NewBucket {
         Ok(Self { store: retry.around(store), address: label })
     }
 
-    /// Copies the blocks into a folder of the cluster's own, whose address is returned. Packs of earlier attempts stay.
+    /// Copies the blocks into the new cluster's own prefix, and returns its address. Packs of earlier attempts are
+    /// kept.
     pub(super) async fn copy(
         &self,
         (dir, cluster): (&Path, ClusterId),
@@ -97,7 +100,7 @@ impl NewBucket {
         Ok((missing, address))
     }
 
-    /// Takes the folder of the checkpoint, and returns its address. Only blocks without a usable index are copied.
+    /// Takes over the checkpoint's prefix, and returns its address. Only blocks without a usable index are copied.
     pub(super) async fn take_over(
         &self,
         (takeover, cluster): (&BucketTakeover, ClusterId),
@@ -137,7 +140,7 @@ impl NewBucket {
         format!("{}/{prefix}", self.address.as_str().trim_end_matches('/'))
     }
 
-    /// Does what an attachment does on a running cluster, except for the [`backfill`].
+    /// Attaches the bucket in the same way as a running cluster does, except for the [`backfill`].
     async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<BucketTier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn TieringHost = offline;
@@ -148,7 +151,7 @@ impl NewBucket {
     }
 }
 
-/// Packs the blocks that have no place yet.
+/// Packs the blocks that have no location in the bucket yet.
 async fn pack_queue(
     host: Arc<OfflineHost>,
     tier: BucketTier,
@@ -231,5 +234,5 @@ async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<
     }
 }
 
-/// So many lost blocks may stay queued: a leader asks its peers for all of them at once.
+/// Up to this many lost blocks may stay queued. A leader asks its peers for all of them at once.
 const QUEUED_LOSSES_MAX: u64 = 32;

@@ -1,4 +1,5 @@
-//! The catalog of a restore as the host of uploads. A command is applied at once, as the next entry of a log that is never written.
+//! Implements `TieringHost` for the catalog of a restore, so that packs can be uploaded without a running node. A
+//! command is applied at once, as the next entry of a log that is never written.
 
 use core::time::Duration;
 use std::fs::File;
@@ -22,7 +23,7 @@ pub(super) struct OfflineHost {
     catalog: Mutex<RestoredCatalog>,
     rows: TieringCatalog,
     prefix: BucketPrefix,
-    /// Takes the key of each sealed pack.
+    /// The file to which the key of each sealed pack is appended.
     journal: Option<File>,
 }
 
@@ -64,7 +65,7 @@ impl TieringHost for OfflineHost {
     }
 
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
-        // The caller notices work that didn't end.
+        // The result can be ignored: the caller notices if the work didn't finish.
         drop(spawn_blocking(work).await);
     }
 

@@ -10,7 +10,8 @@ use blockraft_node_core::tiering::{ColdError, PackUploader, TieringHost};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-/// A destination that has the blocks with a place in a pack. Blocks are durable only after [`finish`](Self::finish).
+/// A restore destination that writes blocks into packs. A block counts as present once it has a location in a pack, but
+/// is durable only after [`finish`](Self::finish).
 pub(super) struct RestorePacker {
     host: Arc<dyn TieringHost>,
     tier: BucketTier,
@@ -36,7 +37,7 @@ impl RestorePacker {
         state.await_uploads(0).await
     }
 
-    /// Ends the uploads, which hold the catalog.
+    /// Stops the uploads, so that they release the catalog.
     pub(super) async fn close(self) {
         self.state.into_inner().uploads.shutdown().await;
     }
@@ -76,7 +77,7 @@ impl BlockAccess for RestorePacker {
                 self.close_pack(&mut state).await?;
             }
             state.amount.add(length);
-            // A small block mustn't keep the whole range in memory that it was read with.
+            // Copy the bytes, so that a small block doesn't keep the whole range that it was read from in memory.
             state.blocks.push(block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
         }
         Ok(outcomes)
@@ -94,5 +95,5 @@ impl BlockAccess for RestorePacker {
 
 const ATTEMPT: &str = "storing a pack in the bucket";
 
-/// Packs in memory, beside the one that fills.
+/// The maximum number of uploading packs in memory, in addition to the pack that is being filled.
 const UPLOADS_MAX: usize = 2;

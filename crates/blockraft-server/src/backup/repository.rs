@@ -1,8 +1,12 @@
 //! Incremental backups of a blockraft cluster in an object store.
 //!
 //! A [`Repository`] stores any number of backups and deduplicates their blocks. Each backup captures one state of the
-//! catalog, and is complete once its manifest is written. `blockraft-packs` describes the formats. Backups are made by a
-//! client, so nodes need neither credentials for the target nor a special log command.
+//! catalog, and is complete once its manifest is written. The module `packs` of `blockraft-node-core` describes the
+//! formats. Backups are made by a client, so nodes need neither credentials for the target nor a special log command.
+//!
+//! The object store is any implementation of the trait in `blockraft-objects`; `blockraft-objects-s3` has them for
+//! buckets and directories. The parent module reads a cluster as a [`BackupSource`] and restores into a new data
+//! directory.
 //!
 //! # Steps of a backup
 //!
@@ -24,12 +28,6 @@
 //! dumps. While a member or the bucket is down, an unreadable block makes the backup fail instead. The backup keeps the
 //! record, and the manifest counts the block. Once the block is uploaded again, the next backup also completes the
 //! earlier ones.
-//!
-//! # Dependencies
-//!
-//! Layer 3, built on the interface in `blockraft-objects`, which `blockraft-objects-s3` implements for buckets and
-//! directories. The `backup` module of `blockraft-server` reads a cluster as a [`BackupSource`] and restores into a new data
-//! directory.
 //!
 //! # Example
 //!

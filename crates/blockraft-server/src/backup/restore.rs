@@ -1,4 +1,4 @@
-//! Makes the lone node of a new cluster from a backup.
+//! Creates a new single-node cluster from a backup.
 //!
 //! Until the last step, `node.toml` has another name, so an unfinished directory is never served.
 
@@ -59,9 +59,10 @@ pub struct RestoreOptions {
     /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
     pub bucket: Option<String>,
     /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
-    /// `bucket.env` in the new folder, or from the environment.
+    /// `bucket.env` in the new directory, or from the environment.
     pub bucket_opener: Option<Arc<dyn BucketOpener>>,
-    /// Keeps the blocks in the checkpoint's folder in that bucket, instead of copying them. The original loses the folder.
+    /// Keeps the blocks in the checkpoint's prefix in that bucket, instead of copying them. The original cluster loses
+    /// the prefix.
     pub takeover: Option<BucketTakeover>,
     /// The texts of denylists that replace the backup's, by [key](crate::cluster_settings::is_denylist).
     pub denylists: BTreeMap<String, String>,
@@ -73,22 +74,22 @@ pub struct RestoreOptions {
 pub struct RestoreOutcome {
     /// The blocks without a good copy.
     pub lack: MissingBlocks,
-    /// The address of the new cluster's folder in its bucket.
+    /// The address of the new cluster's prefix in its bucket.
     pub bucket_folder: Option<String>,
-    /// The address of the folder that the attempt before has left in a bucket. The new cluster doesn't use it.
+    /// The address of the bucket prefix that the previous attempt has left behind. The new cluster doesn't use it.
     pub abandoned_prefix: Option<String>,
     /// Whether the cluster setting `pin_expiry_paused` is on. A restore sets it if any pin expires, because the backup
     /// lacks later renewals.
     pub is_pin_expiry_paused: bool,
 }
 
-/// Forms a cluster of one node in `directory`, with new keys and the state of `backup`.
+/// Bootstraps a single-node cluster in `directory`, with new keys and the state of `backup`.
 ///
-/// The folder must hold no files of a node, or else an unfinished restore, whose blocks and packs are then kept.
+/// The directory must hold no files of a node, or else an unfinished restore, whose blocks and packs are then kept.
 /// Other files, such as settings, stay. The call blocks its thread at times.
 ///
 /// # Errors
-/// The folder can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
+/// The directory can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
 /// [`BackupError`](crate::backup::repository::BackupError).
 pub async fn restore(
     repository: &Repository,
@@ -193,7 +194,8 @@ async fn write_blocks(
     Ok(missing)
 }
 
-/// Forms the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and catalog.
+/// Creates the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and
+/// catalog.
 fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
     let dir = single_node_data_dir(directory);
     check_owner(directory)?;
@@ -222,7 +224,8 @@ fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, Fi
     Ok((identity, lock))
 }
 
-/// Makes and marks the folder, or removes the half-formed node from a marked one.
+/// Creates the directory and marks it as an unfinished restore, or removes the half-created node from a directory that
+/// is already marked.
 fn mark(directory: &Path) -> Result<(), DataDirError> {
     let marker = directory.join(UNFORMED_RESTORE);
     let failed = |source| DataDirError::Io { attempt: "preparing", path: directory.to_owned(), source };
@@ -285,7 +288,7 @@ async fn write_catalog(
     if has_tokens && !options.with_tokens {
         require_tokens(&mut catalog).context("requiring tokens")?;
     }
-    // A checkpoint is no backup, so the record that it has is still true.
+    // A checkpoint isn't a backup, so its record of the keys that the last backup left out is still valid.
     if !backup.is_checkpoint {
         record_left_out_keys(&mut catalog, backup).context("recording the keys that the backup lacks")?;
     }
@@ -293,7 +296,8 @@ async fn write_catalog(
     Ok(catalog)
 }
 
-/// Keeps loopback closed although the tokens may be left out. Backups of release 0.7.0 lack this marker.
+/// Sets the marker that requires tokens on loopback, even if the restore leaves the tokens out. Backups of release
+/// 0.7.0 lack this marker.
 fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
     let name = Label::new(Reserved::TokensRequired.prefix())?;
     if catalog.reader().reference(&name)?.value.is_some() {
@@ -323,7 +327,8 @@ fn change_reference(catalog: &mut RestoredCatalog, change: ReferenceChange) -> R
     Ok(())
 }
 
-/// Lets the new cluster's backups continue those of the original. Without a formation, there are none to continue.
+/// Records the original cluster as an ancestor, so that the new cluster's backups continue its history. A backup
+/// without a bootstrap id has no history to continue.
 fn record_ancestor(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
     if catalog.reader().reference(&Label::new(BOOTSTRAP_ID_REFERENCE)?)?.value.is_none() {
         return Ok(());
@@ -351,7 +356,7 @@ fn rename(dir: &Path, from: &str, to: &str) -> Result<(), anyhow::Error> {
 
 const GROUP: GroupId = GroupId(0);
 
-/// What a node keeps on its volume, and what marks a data directory or a backup target.
+/// The file names that a node uses on its volume, and those that mark a data directory or a backup target.
 const OWN_NAMES: &[&str] = &[
     "node",
     "node.new",

@@ -1,4 +1,4 @@
-//! Restores one graph and its pins from backups into a running cluster.
+//! Restores one DAG and its pins from backups into a running cluster.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
@@ -39,7 +39,7 @@ pub struct RootRestore<'a> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RestoredPin {
-    /// The root, as it was spelled.
+    /// The root, in its original CID version.
     pub root: Cid,
     /// Extent, name and metadata.
     pub options: PinOptions,
@@ -65,10 +65,10 @@ pub enum RootRestoreError {
     /// A backup's pins can't be decoded.
     #[error("reading the catalog of a backup")]
     Catalog(#[from] DecodeRecordError),
-    /// The backups lack a part of the graph.
+    /// The backups lack a part of the DAG.
     #[error("reading the DAG from the backups")]
     Export(#[from] ExportError),
-    /// The cluster didn't take all blocks.
+    /// The cluster didn't accept all blocks.
     #[error("storing the DAG")]
     Import(#[from] ImportError),
     /// The cluster didn't open an import or set a pin.
@@ -77,7 +77,7 @@ pub enum RootRestoreError {
     /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
     Refused(Option<Owner>, #[source] Box<DagError>),
-    /// No owner was chosen, and the backups have pins of these. `None` stands for pins without an owner.
+    /// No owner was chosen, and the backups have pins of these owners. `None` stands for pins without an owner.
     #[error("several owners have pinned this root: {}", listed(.0))]
     SeveralOwners(Vec<Option<Owner>>),
     /// The chosen owner has no pin of the root in the searched backups.
@@ -124,7 +124,8 @@ impl<'a> RootRestore<'a> {
             return Err(BackupError::Empty.into());
         }
         let found = newest_pins(repository, &backups, (&root, &owner_filter), &mut skipped).await?;
-        // Only a move makes a version, and a failed move would remove a pin with such a name.
+        // A version pin is created only when its reference moves, and a failed move would remove a pin with such a
+        // name. So versions are restored as a plain recursive pin.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
         let owner = if let OwnerFilter::Chosen(owner) = owner_filter { owner } else { None };
@@ -195,7 +196,7 @@ impl<'a> RootRestore<'a> {
         watch: &(dyn Fn(WriteProgress) + Send + Sync),
         report: &mut (dyn FnMut(&RestoredPin, PinOutcome) + Send),
     ) -> Result<Written, RootRestoreError> {
-        // A raw block has no links, so a direct pin gets its block alone.
+        // For a direct pin, export the root as a raw block: that has no links, so only this block is copied.
         let alone = Cid::v1(Codec::RAW, PinRoot::for_cid(&self.root).dag_node().multihash);
         let roots = vec![if self.is_direct() { alone } else { self.root.clone() }];
         let blocks = self.repository.blocks().await?;
@@ -244,7 +245,7 @@ impl<'a> RootRestore<'a> {
             if pin.owner.is_none() && pin.expires.is_none() {
                 first.get_or_insert(RootRestoreError::Pin(error));
             } else {
-                // Without the name, which might share the content.
+                // Pin the root without its name, because the name might make the content public.
                 let mut plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
                 let outcome = plain.set(client).await?;
                 report(&plain, outcome);
@@ -276,7 +277,7 @@ impl RestoredPin {
         Self { expires, has_expired: expires != self.saved_expiry, ..self }
     }
 
-    /// An existing pin keeps its expiry, which replaces the one in `self`. It is completed if necessary.
+    /// Sets the pin. An existing pin keeps its expiry, which replaces the one in `self`, and is completed if necessary.
     async fn set(&mut self, client: &Client) -> Result<PinOutcome, DagError> {
         if let Some(row) = self.existing(client).await? {
             self.expires = row.expires.map(|seconds| seconds.saturating_mul(1_000));
@@ -383,11 +384,11 @@ fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
     let restored =
         RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
-    // A plan has no client. The run decides again, by the cluster's time.
+    // Planning has no client, so it uses the local clock. The run checks the expiry again, with the cluster's time.
     restored.evaluated_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 
-/// As long as `public/`, so that every name still fits.
+/// Has the same length as `public/`, so that every renamed pin name still fits.
 const HIDDEN_PREFIX: &str = "hidden/";
 
 const OWNERS_SHOWN: usize = 20;

@@ -49,13 +49,14 @@ impl ClusterSource {
         let expected = expected.map(|reference| reference.current.target);
         let target = ReferenceTarget::of_record(&backup.time).ok().map(|target| target.0);
         match self.client.change_reference(ReferenceChange { name: LAST_BACKUP.into(), expected, target }).await {
-            // Another backup has just ended.
+            // Another backup has just finished and updated the record.
             Err(DagError::ReferenceDiffers) => Ok(()),
             changed => changed,
         }
     }
 
-    /// Fills the gaps with the copies of any member. Tells whether all members have denied the other blocks.
+    /// Fetches the blocks that are still missing from any member that has a copy. Returns whether all members have
+    /// reported that they lack the remaining blocks.
     async fn ask_each_member(
         &self,
         wanted: &[(Multihash, u32)],
@@ -88,12 +89,13 @@ impl ClusterSource {
     async fn ensure_bootstrap_id(&self) -> Result<(), DagError> {
         if self.client.reference(BOOTSTRAP_ID_REFERENCE, Consistency::Linearizable).await?.is_none() {
             let last = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
-            // Beyond all times, and exact in every reader of JSON.
+            // The random id is larger than any timestamp, and small enough for every JSON parser to read exactly.
             let drawn =
                 ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
             let target = last.map(|reference| reference.current.target).or(drawn);
             let change = ReferenceChange { name: BOOTSTRAP_ID_REFERENCE.into(), expected: None, target };
-            // Another backup may be first, and a cluster that takes no writes still needs its backup.
+            // Ignore errors: another backup may set the id first, and a cluster that accepts no writes must still be
+            // backed up.
             let _seen_in_the_dump = self.client.change_reference(change).await;
         }
         Ok(())

@@ -1,7 +1,8 @@
-//! The folder that a restore fills, across its attempts.
+//! Tracks the bucket prefix that a restore fills, across its attempts.
 //!
-//! One file names the folder, and another lists the packs that were read back. An object in the folder says that no attempt
-//! has ended: the directory may be a copy, whose original was completed and runs on the folder. No attempt removes a folder.
+//! One file names the prefix, and another lists the packs that were read back. A marker object in the prefix shows that
+//! no attempt has finished. It is needed because the local directory may be a copy, whose original has completed the
+//! restore and now runs on the prefix. No attempt removes a prefix.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::durable_file;
 
 pub(super) struct UnfinishedRestore {
-    /// The attachment.
+    /// The id of the bucket attachment.
     pub(super) id: u64,
     pub(super) prefix: BucketPrefix,
     /// The keys of the packs that earlier attempts have read back.
@@ -34,7 +35,8 @@ struct RestoreNote {
 }
 
 impl UnfinishedRestore {
-    /// The folder of the last attempt in `dir`, if that is in this bucket and unfinished. Otherwise a new folder.
+    /// Reuses the prefix of the last attempt in `dir`, if that prefix is in this bucket and unfinished. Otherwise
+    /// creates a new prefix.
     pub(super) async fn open(
         dir: &Path,
         cluster: ClusterId,
@@ -47,7 +49,7 @@ impl UnfinishedRestore {
             let name = BucketPrefix::name(cluster, id);
             let prefix = BucketPrefix::new(Arc::clone(store), name.clone(), None);
             if address_of(&name) == last && prefix.read(FLAG, 0..1).await?.is_some() {
-                // A lost line only costs the upload of its pack.
+                // If a line of the journal is lost, its pack is only uploaded again.
                 let lines = fs::read(&journal).unwrap_or_default();
                 let packs = String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect();
                 return Ok(Self { id, prefix, packs, name, journal });
@@ -61,20 +63,20 @@ impl UnfinishedRestore {
         Ok(Self { id, prefix, packs: BTreeSet::new(), name, journal })
     }
 
-    /// The file that takes a line with the key of each pack that was read back.
+    /// Opens the journal, which has one line with the key of each pack that was read back.
     pub(super) fn journal(&self) -> Result<File, anyhow::Error> {
         let opened = File::options().create(true).append(true).open(&self.journal);
         opened.with_context(|| format!("opening {}", self.journal.display()))
     }
 
-    /// Keeps all later attempts out of the folder.
+    /// Marks the prefix as finished, so that no later attempt uses it.
     pub(super) async fn end(&self, store: &Arc<dyn ObjectStore>) -> Result<(), anyhow::Error> {
         ensure!(self.prefix.read(FLAG, 0..1).await?.is_some(), "a copy of this directory has completed the restore");
         Ok(store.delete(&format!("{}/{FLAG}", self.name)).await?)
     }
 }
 
-/// The address of the folder that an interrupted restore into `dir` has left in a bucket.
+/// The address of the prefix that an interrupted restore into `dir` has left in a bucket.
 pub(super) fn last_prefix(dir: &Path) -> Result<Option<String>, anyhow::Error> {
     let file = dir.join(NOTE);
     let attempt = || format!("reading {}", file.display());

@@ -1,4 +1,4 @@
-//! Takes a member that waits on an empty volume into its cluster.
+//! Admits a member that is waiting on an empty volume to its cluster.
 //!
 //! The former holder of the address is removed first. That member can't vote any more, so its removal never weakens
 //! the cluster, and the newcomer can later finish the change alone.
@@ -26,7 +26,7 @@ pub struct AdmittedMember {
     pub replaced: BTreeSet<NodeId>,
     /// Whether the member votes. Otherwise the member is still catching up, and becomes a voter by itself.
     pub is_voter: bool,
-    /// A sentence for each IPNS key that couldn't be copied to the member.
+    /// A warning for each IPNS key that couldn't be copied to the member.
     pub key_warnings: Vec<String>,
 }
 
@@ -34,10 +34,10 @@ pub struct AdmittedMember {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AdmitError {
-    /// No member of this cluster answers at the address.
+    /// No member of this cluster responds at the address.
     #[error("querying the new member")]
     NoNewcomer(#[source] Box<dyn Error + Send + Sync>),
-    /// The node at the address has a data directory, and is no member.
+    /// The node at the address has a data directory, but isn't a member.
     #[error("the node at this address is not a member, and its volume isn't empty")]
     NotEmpty,
     /// The member doesn't wait at the address that its list gives for its name.
@@ -61,15 +61,15 @@ pub enum AdmitError {
 
 /// Admits the member that waits on an empty volume at `address`, in place of any member that had the address.
 ///
-/// `config` is that of the client `admin`. The call waits until the member votes, for the time of one request, and then
-/// copies the IPNS keys to it.
+/// `config` must be the configuration of the client `admin`. The call waits up to the request timeout until the member
+/// is a voter, and then copies the IPNS keys to it.
 ///
 /// # Errors
 /// See [`AdmitError`].
 pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitError> {
     let response = ask(address, &config.credentials, config.cluster).await;
     let (incarnation, address) = match response.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
-        // The member's own spelling of its address is the one in the configuration.
+        // Use the address as the member itself writes it, because the configuration has that form.
         InquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
         InquiryResponse::Running(running) => (running.incarnation, None),
     };
@@ -85,7 +85,8 @@ pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admit
     admitted
 }
 
-/// Takes the step that the newest configuration calls for, until the member votes. Only an empty member has an `address`.
+/// Makes the membership change that the newest configuration requires, repeatedly, until the member is a voter.
+/// `address` is given only for an empty member.
 async fn change_members(
     client: &Client,
     config: &ClientConfig,
@@ -137,7 +138,7 @@ async fn change_members(
         .ok_or(AdmitError::TimedOut)
 }
 
-/// Checks that the volume with `incarnation` answers at `address`, so that no former holder of the address runs there.
+/// Checks that the volume with `incarnation` responds at `address`, so that no former holder of the address runs there.
 async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitError> {
     let elsewhere = || AdmitError::NotAtItsAddress(address.to_owned());
     match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {

@@ -1,4 +1,4 @@
-//! What an empty member concludes from the answers of the others, without I/O.
+//! Decides an empty member's next step from the responses of the other members, without I/O.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::bootstrap::inquiry::{InquiryResponse, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
 
-/// The answers of the other members in one round, by name, or the reason for a missing answer.
+/// The responses of the other members in one round, by name, or the reason for a missing response.
 pub(crate) type InquiryRound = BTreeMap<String, Result<InquiryResponse, String>>;
 
 /// The next step of an empty member.
@@ -21,7 +21,7 @@ pub(crate) enum BootstrapStep {
     Format(NodeFile, MemberAddresses),
     /// The cluster exists without this volume. Wait for an operator.
     AwaitAdmission(RunningMember),
-    /// Ask again. The text names the members that hold up a new cluster, if any.
+    /// Ask again. The text names the members that delay the bootstrap, if any.
     AwaitMembers(String),
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct BootstrapDecider<'a> {
     plan: &'a ClusterPlan,
     incarnation: Incarnation,
     bootstrap: Bootstrap<String>,
-    /// Why this member takes part in no bootstrap.
+    /// Why this member must not take part in a bootstrap, if there is a reason.
     pub(crate) veto: Option<String>,
 }
 
@@ -41,7 +41,7 @@ impl<'a> BootstrapDecider<'a> {
         Self { plan, incarnation, bootstrap, veto: None }
     }
 
-    /// Takes a round, which must have begun after the end of the previous round.
+    /// Decides the next step from one round of responses. The round must have started after the previous round ended.
     pub(crate) fn decide(&mut self, round: &InquiryRound) -> BootstrapStep {
         let running = |name: &String| round.get(name)?.as_ref().ok()?.running();
         let found = |name: &String| match running(name) {
@@ -95,7 +95,7 @@ impl<'a> BootstrapDecider<'a> {
         matches!(self.plan.members.len(), 1 | 3 | 5 | 7)
     }
 
-    /// What holds up a new cluster.
+    /// Describes what delays the bootstrap.
     fn obstacles(&self, round: &InquiryRound, copies: &[String]) -> String {
         let mut obstacles = Vec::new();
         for name in self.plan.members.keys() {

@@ -1,6 +1,7 @@
-//! The question "who are you?", which empty and running members answer on the lane for native clients.
+//! The inquiry, a request for a member's identity and state. Empty and running members respond to it on the lane for
+//! native clients.
 //!
-//! Answers are TOML, so that later releases can add fields.
+//! Responses are TOML, so that later releases can add fields.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ use crate::address_file::{self, MemberAddresses};
 use crate::bootstrap::volume::MemberVolume;
 use crate::data_dir::{DataDir, MemberEntry, hex};
 
-/// A member's answer.
+/// A member's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum InquiryResponse {
@@ -35,7 +36,7 @@ pub(crate) struct EmptyMember {
     pub(crate) incarnation: Incarnation,
     /// The addresses in the member's plan, by name.
     pub(crate) listed: BTreeMap<String, String>,
-    /// Why the member takes part in no bootstrap.
+    /// Why the member must not take part in a bootstrap, if there is a reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) veto: Option<String>,
 }
@@ -62,7 +63,7 @@ pub(crate) struct KnownMember {
     pub(crate) node: NodeId,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
-    /// Whether the member votes, with no change of voters under way.
+    /// Whether the member votes, with no change of voters in progress.
     pub(crate) is_voter: bool,
     pub(crate) address: Option<String>,
 }
@@ -117,9 +118,9 @@ pub(crate) async fn ask(
         .with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
 }
 
-/// Answers for a running node, if the head of a request is the question.
+/// Returns a handler that responds for a running node, if the head of a request is the inquiry.
 ///
-/// The function runs in the loop that accepts all native requests, so it reads no file.
+/// The handler runs in the loop that accepts all native requests, so it reads no file.
 pub(crate) fn responder(
     directory: &DataDir,
     node: &Node,
@@ -128,7 +129,7 @@ pub(crate) fn responder(
     let path = directory.path().to_owned();
     let file = directory.identity.clone();
     let memberships = node.memberships();
-    // An unreadable plan has stopped the start of a member that has one.
+    // The error can be ignored: a member with an unreadable plan wouldn't have started.
     let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {
         if head != QUESTION {
@@ -155,7 +156,7 @@ pub(crate) fn responder(
     }
 }
 
-/// The head of the request.
+/// The head of the inquiry request.
 pub(crate) const QUESTION: &[u8] = b"blockraft inquiry 1";
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

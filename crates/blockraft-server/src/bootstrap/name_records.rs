@@ -31,7 +31,7 @@ pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTr
     let mut listed = MemberNames::default();
     let mut listed_for = None;
     loop {
-        // A replacement gives a name another id.
+        // Read the membership each time, because a replacement gives a name a new id.
         let membership = node.memberships().borrow().membership.clone();
         if listed_for.as_ref() != Some(&membership) {
             let data_dir = data_dir.clone();
@@ -59,7 +59,8 @@ pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTr
     }
 }
 
-/// Only a member itself replaces its record, so members whose lists differ don't overwrite each other for ever.
+/// Records the members' names. Only a member itself replaces its existing record, so members whose lists differ don't
+/// keep overwriting each other.
 async fn record(
     node: &Node,
     membership: &Membership,

@@ -1,7 +1,8 @@
 //! The names of members that start with a secret.
 //!
 //! A member's list gives each name an address, and its configuration gives that address an id. So a name follows
-//! replacements, and one member can tell the names of all. Replicated records name the members that the lists miss.
+//! replacements, and one member knows the names of all members. Replicated records name the members that the lists
+//! miss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,7 +18,7 @@ use crate::bootstrap::inquiry::{InquiryResponse, ask};
 use crate::bootstrap::volume::MemberVolume;
 use crate::data_dir::NodeFile;
 
-/// The names in the members' lists, in lower case. Lists that differ can give a name several meanings.
+/// The names in the members' lists, in lower case. If the lists differ, one name can match several members.
 #[derive(Clone, Debug, Default)]
 pub struct MemberNames(BTreeMap<String, NameMatches>);
 
@@ -28,7 +29,7 @@ struct NameMatches {
 }
 
 impl MemberNames {
-    /// Asks the members of `config`. Those that don't answer, or have no list, add nothing.
+    /// Asks the members of `config`. Those that don't respond, or have no list, add nothing.
     pub async fn ask(config: &ClientConfig) -> Self {
         let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
         let responses = join_all(asking).await;
@@ -74,18 +75,18 @@ impl MemberNames {
         }
     }
 
-    /// The members that have a name to themselves.
+    /// The members whose name matches no other member.
     #[must_use]
     pub fn unique(&self) -> NodeNames {
         self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
     }
 
-    /// Each name with each member that it stands for.
+    /// All pairs of a name and a member that it matches.
     pub fn members(&self) -> impl Iterator<Item = (&str, NodeId)> {
         self.0.iter().flat_map(|(name, meanings)| meanings.nodes.iter().map(move |node| (name.as_str(), *node)))
     }
 
-    /// A name that stands for `node` alone.
+    /// A name that matches only `node`.
     #[must_use]
     pub fn of(&self, node: NodeId) -> Option<&str> {
         self.0.iter().find(|(_, meanings)| meanings.nodes.iter().eq([&node])).map(|(name, _)| name.as_str())

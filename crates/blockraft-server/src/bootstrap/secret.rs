@@ -35,10 +35,10 @@ pub enum SecretError {
     Io {
         /// The file.
         path: PathBuf,
-        /// The error of the file system.
+        /// The file system error.
         source: io::Error,
     },
-    /// The text is no secret. The error quotes nothing, since the text may hold a key.
+    /// The text isn't a valid cluster secret. The error quotes nothing, since the text may hold a key.
     #[error("expected the whole output of `blockraft secret`")]
     Malformed,
     /// A newer release made the secret.
@@ -47,7 +47,7 @@ pub enum SecretError {
     /// No key could be made.
     #[error("can't create the certificate authority")]
     Issue(#[from] IssueError),
-    /// The secret's text stands in place of a path.
+    /// The secret's text was given instead of a path.
     #[error("expected the name of the secret's file, not its text")]
     NoPath,
 }
@@ -132,5 +132,5 @@ impl FromStr for ClusterSecret {
 const FIRST_LINE: &str = "# The secret of a blockraft cluster. Its holder can read, change and delete all data.\n";
 const FORMAT: u32 = 1;
 
-/// Many times the size of a secret.
+/// The size limit for a secret's file: many times the size of a real secret.
 const BYTES_MAX: u64 = 64 << 10;

@@ -1,6 +1,6 @@
 //! The unfinished data directory `node.new`, and its file `newcomer` with the incarnation of an empty member.
 //!
-//! One rename turns the folder into the data directory. So the incarnation survives a restart, but no copy stays behind
+//! One rename turns the directory into the data directory. So the incarnation survives a restart, but no copy remains
 //! with which a member could format the same identity twice.
 
 use core::time::Duration;
@@ -34,7 +34,7 @@ pub(crate) struct UnfinishedDataDir {
 }
 
 impl UnfinishedDataDir {
-    /// Opens or makes the folder on `volume`.
+    /// Opens or makes the directory on `volume`.
     pub(crate) fn open(volume: &Path) -> Result<Self, anyhow::Error> {
         if !is_present(volume)? {
             make_new(volume)?;
@@ -64,7 +64,8 @@ impl UnfinishedDataDir {
             make_new(&path)?;
         }
         let file = path.join(FILE);
-        // The folder is emptied later, and this file is the first that a member writes there.
+        // The directory is emptied later, so check that this member made it. This file is the first that a member
+        // writes there.
         if !is_present(&file)? && !is_present(&file.with_extension("new"))? && has_more_than(&path, &NO_CONTENTS)? {
             bail!("{} wasn't made by this member, which needs that name: move the directory away", path.display());
         }
@@ -100,7 +101,8 @@ impl UnfinishedDataDir {
         address_file::write(&self.path, addresses)?;
         DataDir::fill(&self.path, file, &credentials, &draw_reset_key())?;
         let finished = self.path.with_extension("");
-        // Last, so that an interrupted start most likely finds its settings in their place.
+        // Move these files last, so that an interrupted start most likely still finds its settings at their original
+        // path.
         for name in PREPARED {
             let from = finished.join(name);
             if from.is_symlink() || is_present(&from)? {
@@ -115,13 +117,13 @@ impl UnfinishedDataDir {
     }
 }
 
-/// Whether something else is at `path` than a directory with some of `names`.
+/// Whether `path` holds anything other than a directory whose entries are all in `names`.
 fn has_more_than(path: &Path, names: &[&str]) -> Result<bool, anyhow::Error> {
     let reading = || format!("reading {}", path.display());
     Ok(is_present(path)? && !holds_only(path, names).map_err(|error| with_owner(path, error)).with_context(reading)?)
 }
 
-/// Lets an admitted member ask for its own promotion until it has caught up, however long that takes.
+/// Makes an admitted member request its own promotion to voter until it has caught up, however long that takes.
 pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
     let file = data_dir.join(FILE);
     if is_absent(&file) {
@@ -135,7 +137,7 @@ pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
     let _repeated_at_the_next_start = spawn_blocking(move || durable_file::remove(&file)).await;
 }
 
-/// What an operator may put into the data directory before the first start: a peer key to keep, and settings.
+/// The files that an operator may put into the data directory before the first start: a peer key to keep, and settings.
 const PREPARED: [&str; 3] = [SWARM_DIR, KEY_FILE, SETTINGS];
 
 const FILE: &str = "newcomer";

@@ -1,6 +1,6 @@
 //! Evidence that an empty member's cluster already exists, which forbids a bootstrap.
 //!
-//! The listed members can't supply it if the list is incomplete, or if all their volumes are unmounted.
+//! The listed members can't supply this evidence if the list is incomplete, or if all their volumes are unmounted.
 
 use core::time::Duration;
 use std::fs;
@@ -36,7 +36,7 @@ pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<Strin
     }))
 }
 
-/// Records outside the volume that this host runs a member, if the plan names a place for that.
+/// Records outside the volume that this host runs a member, if the plan names a directory for that.
 pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
     let Some((dir, file)) = plan.host_state.as_ref().zip(host_record(plan)) else { return Ok(()) };
     let write = || {
@@ -49,7 +49,7 @@ pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
     write().with_context(|| format!("writing {}; the host state needs a writable directory", file.display()))
 }
 
-/// An empty file for each cluster.
+/// The path of the host record, an empty file for each cluster.
 fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
     Some(plan.host_state.as_ref()?.join(format!("member-of-{}", plan.secret.cluster())))
 }
@@ -59,7 +59,8 @@ fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
 /// Members keep dialling a peer that they have lost. They hang up on the id 0 without a trace, hence the member's id.
 pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     let deadline = Instant::now() + QuicLimits::default().dial_pause_max + UNANSWERED_DIAL_TAIL;
-    // Both need a certificate of the cluster. The first is a dial for this id, and the second for another one.
+    // Both refusals happen only if the dialler has a certificate of the cluster. The first is a dial for this id, and
+    // the second a dial for another id.
     let is_by_member = |refusal: &Refusal| matches!(refusal, Refusal::NoCommonVersion | Refusal::UnexpectedNode);
     while !endpoint.refusals().iter().any(|(refusal, count)| is_by_member(refusal) && *count > 0) {
         if Instant::now() >= deadline {
@@ -70,16 +71,17 @@ pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     true
 }
 
-/// Keeps the result of [`is_dialled`], since the members may be down at the next start.
+/// Stores the result of [`is_dialled`], since the members may be down at the next start.
 pub(crate) fn record_dial(unfinished: &Path) -> Result<(), anyhow::Error> {
     let file = unfinished.join(DIALLED);
     durable_file::replace(&file, b"").with_context(|| format!("writing {}", file.display()))
 }
 
-/// An empty file in the unfinished data directory.
+/// An empty file in the unfinished data directory, which records that a member of an existing cluster has dialled.
 const DIALLED: &str = "cluster-exists";
 
-/// The time from the last datagram of an unanswered dial until its timeout, and a margin for the next handshake.
+/// The time from the last datagram of a dial that gets no response until its timeout, and a margin for the next
+/// handshake.
 const UNANSWERED_DIAL_TAIL: Duration = Duration::from_millis(2_500);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

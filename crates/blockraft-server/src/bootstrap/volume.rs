@@ -35,7 +35,7 @@ use crate::location::{self, ON_VOLUME};
 use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
 use crate::{address_file, durable_file};
 
-/// The folder of a member.
+/// A member's volume: the directory that contains its data directory.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberVolume(PathBuf);
 
@@ -51,7 +51,7 @@ impl MemberVolume {
         Self(path.to_owned())
     }
 
-    /// Checks that a data directory belongs to `plan`, and takes over a newer authority and changed addresses.
+    /// Checks that a data directory belongs to `plan`, and adopts a newer CA and changed addresses.
     pub(crate) fn around(directory: &mut DataDir, plan: &ClusterPlan) -> Result<Self, ServerError> {
         let (volume, last) = Self::checked(directory.path(), &directory.identity, plan)?;
         volume.update(directory, plan, last).or_kind(ErrorKind::Storage)?;
@@ -104,7 +104,7 @@ impl MemberVolume {
     fn update(&self, directory: &mut DataDir, plan: &ClusterPlan, last: Option<PlanFile>) -> Result<(), anyhow::Error> {
         let file = directory.identity.clone();
         let secret = self.take_authority(&file, &plan.secret)?;
-        // Before the node listens: after a restart, an operator expects that the old authority isn't trusted.
+        // Renew before the node listens: after a restart, an operator expects that the old CA is no longer trusted.
         let trusted = secret.authority.certificate_pem();
         if directory.credentials.authority_pem != trusted && !leads_back(&directory.credentials, trusted)? {
             CaDirectory::open(&self.0)?.renew_node(directory.path())?;
@@ -173,7 +173,7 @@ impl MemberVolume {
         Ok(secret.clone())
     }
 
-    /// Makes the client's folder, or updates its members. A member runs without the folder too.
+    /// Creates the client credentials directory, or updates its member list. A member can run without this directory.
     pub(crate) fn provide_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) {
         if let Err(error) = self.write_client(secret, addresses) {
             warn!(error = format!("{error:#}"), "client_folder_not_updated");
@@ -187,7 +187,7 @@ impl MemberVolume {
             ensure!(is_ours, "{} belongs to another cluster: remove the directory, and restart", path.display());
             return self.save_members(addresses);
         }
-        // No name that an operator would give to a client's folder.
+        // A temporary name that no operator would give to a credentials directory.
         let unfinished = path.with_extension("blockraft-part");
         if is_present(&unfinished)? {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
@@ -217,7 +217,8 @@ impl MemberVolume {
         Ok(())
     }
 
-    /// Returns once the client's certificate isn't valid yet, as when the clock is set back while the node runs.
+    /// Returns when the client's certificate becomes "not yet valid", as when the clock is set back while the node
+    /// runs.
     async fn until_client_is_from_the_future(&self) {
         loop {
             sleep(INVALID_CHECK_INTERVAL).await;
@@ -229,7 +230,8 @@ impl MemberVolume {
         }
     }
 
-    /// After the loss of all listed volumes, a new cluster would form beside the members that aren't listed.
+    /// Warns about members that aren't in the member list. If all listed volumes were lost, a new cluster would be
+    /// bootstrapped beside those members.
     fn warn_of_unlisted(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let listed: Vec<String> = self.last_plan()?.into_iter().flat_map(|plan| plan.members.into_values()).collect();
         for (node, address) in
@@ -241,7 +243,7 @@ impl MemberVolume {
         Ok(())
     }
 
-    /// Keeps the members and the certificate in the client's folder up to date, until the node stops.
+    /// Keeps the members and the certificate in the client credentials directory up to date, until the node stops.
     pub(crate) async fn keep_client(self, node: Node, data_dir: PathBuf, file: NodeFile) {
         let mut memberships = node.memberships();
         loop {
@@ -282,7 +284,8 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
          `blockraft secret --ca DIR` prints from a directory with ca.key, such as a restored volume"
     );
-    // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
+    // The directory of a restored node or a single node also counts as a volume. The CA key must not be written to any
+    // other directory.
     let is_own = |volume_dir: &Path| {
         last.is_some()
             || BootstrapRecord::read(volume_dir).is_ok_and(|bootstrap_record| bootstrap_record.cluster == found)
@@ -322,7 +325,7 @@ mod tests {
     use crate::certificates::CaDirectory;
     use crate::init::{self, InitOptions};
 
-    /// As after one start with a clock that was six years ahead.
+    /// This happens after one start with a clock that was six years ahead.
     #[tokio::test(start_paused = true)]
     async fn a_client_certificate_from_the_future_is_replaced_once() {
         let temporary = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! An empty member asks and answers the others, until it has an identity.
+//! An empty member exchanges inquiries with the other members until it has an identity.
 
 use core::time::Duration;
 use std::path::{Path, PathBuf};
@@ -107,7 +107,7 @@ fn listen(
     })?)
 }
 
-/// Answers questions until `work` is done, and then closes the endpoint.
+/// Responds to inquiries until `work` is done, and then closes the endpoint.
 async fn respond_during<T>(
     endpoint: &QuicTransport,
     questions: ClientListener,
@@ -156,7 +156,7 @@ async fn ask_until_decided(
             BootstrapStep::AwaitMembers(obstacles) if obstacles.is_empty() => {
                 info!(first = plan.members.keys().next(), "waiting_for_first_member_to_form_the_cluster");
             }
-            // Members never start at the same moment. The reminder is a warning.
+            // Members never start at the same moment, so this isn't a warning yet. The later reminder is one.
             BootstrapStep::AwaitMembers(obstacles)
                 if began.elapsed() < REMINDER_INTERVAL && round.values().any(Result::is_err) =>
             {
@@ -175,7 +175,7 @@ async fn ask_until_decided(
     }
 }
 
-/// Asks all other members. An answer with this member's identity ends the round early.
+/// Asks all other members. A response with this member's identity ends the round early.
 async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &BootstrapDecider<'_>) -> InquiryRound {
     let mut asking = FuturesUnordered::new();
     for (name, address) in plan.members.iter().filter(|(name, _)| **name != plan.name) {
@@ -227,5 +227,5 @@ fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, ro
 
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// How often an unchanged reason for waiting is traced.
+/// How often an unchanged reason for waiting is logged.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

@@ -34,7 +34,8 @@ pub(crate) fn settings(
     let first = of(first);
     let path = path.to_owned();
     first.renewing_keys(move || {
-        // A pipe can be read only once. A file that is empty for a moment mustn't bring in the environment's keys.
+        // Reread only regular files, because a pipe can be read only once. A file that is briefly empty must not cause
+        // a fallback to the environment's keys.
         let file = path.is_file().then(|| KeyFile::read(&path))?.ok()?;
         file.0.contains_key("AWS_ACCESS_KEY_ID").then(|| of(file))
     })
@@ -45,10 +46,10 @@ pub(crate) fn settings(
 pub(crate) struct KeyFile(BTreeMap<&'static str, String>);
 
 impl KeyFile {
-    /// The file that [`KEY_FILE_VARIABLE`] names, or else that of the data directory or of the folder around it, and a
-    /// warning if there are several.
+    /// Finds the key file: the one that [`KEY_FILE_VARIABLE`] names, or else the one in the data directory or in the
+    /// directory that contains it. Also returns a warning if there are several.
     ///
-    /// A refusal would cut a running node off from its evicted blocks.
+    /// Several files aren't an error, because that would cut a running node off from its evicted blocks.
     pub(crate) fn find(data_dir: &Path, environment: impl Fn(&str) -> Option<String>) -> (PathBuf, Option<String>) {
         let named = environment(KEY_FILE_VARIABLE).map(|text| PathBuf::from(value::clean(&text)));
         let named = named.filter(|path| !path.as_os_str().is_empty());
@@ -56,7 +57,8 @@ impl KeyFile {
         let mut files: Vec<_> = present.into_iter().chain(location::files(data_dir, KEY_FILE)).collect();
         files.dedup_by_key(|file| file.canonicalize().ok());
         let mut files = files.into_iter();
-        // Errors advise this path, and a restore refuses a folder that has a data directory.
+        // Error messages recommend this path. Without a data directory, use the outer directory: a restore refuses a
+        // directory that already has a data directory.
         let outer = location::around(data_dir).filter(|_| is_absent(data_dir));
         let used = files.next().or(named).unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {
@@ -123,7 +125,7 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
         Some(None) => return Err("lacks the closing quote"),
         Some(Some((value, rest))) if rest.is_empty() || rest.trim_start().starts_with('#') => value,
         Some(Some(_)) => return Err("has text behind the closing quote"),
-        // As in a shell, a comment begins with a word.
+        // As in a shell, `#` starts a comment only at the beginning of a word.
         None => [" #", "\t#"].iter().fold(written, |value, mark| value.split(mark).next().unwrap_or(value)),
     };
     if value.trim_start().starts_with('$') && !written.trim_start().starts_with('\'') {
@@ -162,7 +164,8 @@ const GROUPS: [&[&str]; 14] = [
     &["AWS_STORAGE_CLASS"],
 ];
 
-/// Variables that AWS's tools write beside the keys, and that ask nothing of a node. Other names may be typos.
+/// Variables that AWS's tools write beside the keys, and that a node can safely ignore. Other unknown names may be
+/// typos.
 const WITHOUT_BEARING: [&str; 6] = [
     "AWS_ACCOUNT_ID",
     "AWS_CREDENTIAL_EXPIRATION",

@@ -1,4 +1,4 @@
-//! Opens S3 buckets and folders, with the keys of a node.
+//! Opens S3 buckets, and directories that serve as buckets, with a node's credentials.
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::bucket::key_file::{self, KeyFile};
 use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 
-/// The opener of a server, unless a program brings its own.
+/// The bucket opener of a server, unless the program supplies its own.
 #[derive(Clone, Debug)]
 pub(crate) struct DefaultOpener {
     data_dir: PathBuf,
@@ -24,8 +24,8 @@ pub(crate) struct DefaultOpener {
     last: Arc<Mutex<Option<OpenBucket>>>,
 }
 
-/// Reused until a variable changes or a request is refused. The store has the credentials of a role, whose service may
-/// be down for longer than the bucket.
+/// An open store, which is reused until a variable changes or a request is refused. It caches the credentials of a
+/// role, whose credential service may be down for longer than the bucket.
 struct OpenBucket {
     target: Target,
     variables: Vec<Option<String>>,
@@ -60,7 +60,7 @@ impl DefaultOpener {
     ) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let refused = |message: String| ObjectError::new(ErrorKind::Refused, message);
         let target: Target = address.parse()?;
-        // Each member has another working folder.
+        // A relative path can't be used, because each member has a different working directory.
         if !target.is_bucket() && !Path::new(&target.to_string()).is_absolute() {
             return Err(refused(
                 "write s3://bucket/prefix, or the absolute path of a directory that all members share".into(),

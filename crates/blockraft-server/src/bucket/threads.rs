@@ -1,4 +1,4 @@
-//! Runs the requests to a bucket on threads of their own: a signature hashes a whole pack on the calling task.
+//! Runs bucket requests on dedicated threads, because signing a request hashes a whole pack on the calling task.
 
 use core::ops::Range;
 use core::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 
 use crate::side_threads::SideThreads;
 
-/// Threads that begin with the first work.
+/// The threads for bucket requests, which start on first use.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BucketThreads {
     state: Arc<Mutex<BucketThreadsState>>,
@@ -30,7 +30,7 @@ enum BucketThreadsState {
     Stopped,
 }
 
-/// A store whose requests run aside.
+/// An object store whose requests run on the bucket threads.
 #[derive(Debug)]
 pub(super) struct ThreadedObjectStore {
     pub(super) store: Arc<dyn ObjectStore>,
@@ -38,7 +38,7 @@ pub(super) struct ThreadedObjectStore {
 }
 
 impl BucketThreads {
-    /// The result of `work`. Dropping the future cancels the work.
+    /// Runs `work` on the bucket threads. Dropping the future cancels the work.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, ObjectError>> + Send + 'static,
@@ -72,7 +72,7 @@ impl BucketThreads {
         self.was_refused.fetch_or(error.kind() == ErrorKind::Refused, Ordering::Relaxed);
     }
 
-    /// Ends the threads for good.
+    /// Stops the threads permanently.
     pub(super) async fn stop(&self) {
         let state = core::mem::replace(&mut *self.state.lock(), BucketThreadsState::Stopped);
         if let BucketThreadsState::Running(threads) = state {

@@ -80,13 +80,13 @@ fn seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-/// The client of which each volume has its own credentials.
+/// The name of the client for which each volume has its own credentials.
 pub(crate) const ADMIN: &str = "admin";
 
-/// `NAME/FINGERPRINT` follows.
+/// The prefix of the references for client keys. `NAME/FINGERPRINT` follows.
 pub(crate) const KEYS: &str = "blockraft/client/key/";
 
-/// A member's id follows.
+/// The prefix of the references that mark each member's `admin` key as in use. The member's id follows.
 pub(crate) const IN_USE: &str = "blockraft/client/member/";
 
 /// The copy's name in `issued/`.

@@ -1,4 +1,4 @@
-//! The background task that takes a volume's client records to the cluster, and the cluster's to the volume.
+//! The background task that copies a volume's client records to the cluster, and the cluster's records to the volume.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -51,18 +51,18 @@ struct RecordReplicator {
     warned: Option<Instant>,
 }
 
-/// What the volume held when it was last read.
+/// The records that the volume held when it was last read.
 struct VolumeScan {
     at: Instant,
     modified: [Option<SystemTime>; 2],
-    /// How long the scan stands while `modified` stays the same.
+    /// How long the scan stays valid while `modified` stays the same.
     lifetime: Duration,
     records: Vec<KeyRecord>,
     admin: Option<KeyFingerprint>,
 }
 
 impl RecordReplicator {
-    /// Returns the number of changed records.
+    /// Synchronizes the volume and the cluster once, and returns the number of changed records.
     async fn step(&mut self) -> Result<usize, anyhow::Error> {
         if self.node.current_leader().is_none() {
             return Ok(0);
@@ -84,7 +84,7 @@ impl RecordReplicator {
         if let Err(error) = &copied {
             self.warn(&format!("{error:#}"));
         }
-        // `publish` holds back the `admin` keys of a younger scan.
+        // The step isn't complete while the scan is recent, because `publish` then holds back the `admin` keys.
         let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| scan.at.elapsed() >= INTERVAL);
         let changes = self.publish(&listing).await?;
         self.settled = applied.filter(|_| is_complete && changes == 0);
@@ -117,7 +117,8 @@ impl RecordReplicator {
 
     async fn copy(&mut self, listing: &ReferenceListing, revoked: &ReferenceListing) -> Result<(), anyhow::Error> {
         let records = listing.iter().filter_map(|(name, target)| KeyRecord::of_reference(name, target));
-        // Each volume has its own `admin` credentials, which the others' must not hide in `client list`.
+        // Don't copy `admin` records. Each volume has its own `admin` credentials, and those of other members must not
+        // hide them in `client list`.
         let records: Vec<_> = records
             .filter(|record| !record.is_admin())
             .map(|record| CopiedRecord { is_revoked: revoked.contains_key(&record.key.to_string()), record })
@@ -216,14 +217,15 @@ fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Err
         .with_context(|| format!("writing {}", path.display()))
 }
 
-/// The most client keys that a cluster records, which is also the most that it can revoke.
+/// The maximum number of client keys that a cluster records. It equals the number of keys that a cluster can revoke.
 const RECORDS_MAX: usize = crate::revoked_keys::LOST_KEYS_MAX;
 
-/// The most records that a member adds before it counts again, and so the most by which it can exceed the limit.
+/// The maximum number of records that a member adds before it counts them again. A member can exceed the limit by at
+/// most this number.
 const ADDITIONS_MAX: usize = 100;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
-/// A scan verifies the signature of every certificate.
+/// Idle rescans are rare, because a scan verifies the signature of every certificate.
 const IDLE_RESCAN_INTERVAL: Duration = Duration::from_secs(900);
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);

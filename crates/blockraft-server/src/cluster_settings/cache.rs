@@ -31,11 +31,11 @@ pub(super) struct LongDenylist {
     pub(super) staged: io::Result<File>,
 }
 
-/// Reads pages as one text.
+/// Reads a sequence of pages as one continuous text.
 struct PageReader<I>(Cursor<Vec<u8>>, I);
 
 impl SettingsCache {
-    /// Without a readable file, the catalog alone counts.
+    /// Reads the cache file. If it is unreadable, the cache is empty and only the catalog's values apply.
     pub(super) fn read(data_dir: &Path) -> Self {
         let path = data_dir.join(SETTINGS_FILE);
         let kept = match fs::read_to_string(&path) {
@@ -68,7 +68,7 @@ impl SettingsCache {
         Ok(())
     }
 
-    /// The rules of a list, or the problem with them.
+    /// The rules of a list, or an error message.
     pub(super) fn denylist(&self, data_dir: &Path, key: &str) -> Result<Denylist, String> {
         if self.is_long(key) {
             let name = file_name(key);

@@ -69,7 +69,7 @@ pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) 
     if let Some(list) = read_file(client, key, &value).await? {
         return Ok(list);
     }
-    // A later change deletes the file.
+    // The file is missing. A later change deletes the file, so check whether there was one.
     let is_unchanged = read(client, key).await?.record == found.record;
     Err(if is_unchanged {
         ClusterSettingError::Foreign(key.to_owned())
@@ -137,7 +137,7 @@ pub(super) async fn replace_list(
         Ok(true) => match write(client, key, found, &file.value()).await {
             Ok(()) => (Ok(()), older),
             Err(error @ ClusterSettingError::Overtaken(_)) => (Err(error), vec![file]),
-            // The value may name the file.
+            // Keep the file: the write may have succeeded, and the value then names it.
             Err(error) => return Err(error),
         },
         Ok(false) => match write(client, key, found, list).await {
@@ -231,7 +231,8 @@ fn block_failure(key: &str, error: impl Into<anyhow::Error>) -> ClusterSettingEr
 /// an append up to this size.
 pub(super) const INLINE_BYTES_MAX: usize = 32 << 10;
 
-/// The heads of removed lists remain, and members read all heads as one page.
+/// The maximum number of list names. The head references of removed lists remain, and members read all heads as one
+/// page.
 const NAMES_MAX: usize = 256;
 
 const _: () = assert!(3 * NAMES_MAX <= blockraft_blocks::store::LIST_LIMIT_MAX);

@@ -1,4 +1,4 @@
-//! Names the members that go by other settings than the rest.
+//! Finds the members whose settings differ from those of the other members.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::cluster_settings::records::{NO_GATEWAY, STANCES, SettingReport};
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
-/// A sentence for each setting in which members differ, and one if no member can serve the sites.
+/// A message for each setting in which members differ, and one if no member can serve the sites.
 ///
 /// `nodes` is from [`Client::status_all`]. Needs no quorum.
 ///

@@ -1,8 +1,9 @@
-//! Puts the cluster's settings in force at a member.
+//! Applies the cluster's settings at a member.
 //!
-//! The member also keeps them in a file. After a crash or a rebuild, its catalog is older until a leader is back.
+//! The member also keeps them in a file. After a crash or a rebuild, its catalog is older than that file until a leader
+//! is back.
 //!
-//! A long denylist is [loaded](super::list_load) beside the other changes. Its appended rules apply at once.
+//! A long denylist is [loaded](super::list_load) concurrently with the other changes. Its appended rules apply at once.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,8 @@ pub(crate) struct SettingsFollower {
     known: KnownSettings,
     /// The index of the last change that was read from the catalog.
     read: Option<u64>,
-    /// The runs from which the known values were read. A run never changes.
+    /// The stored chunks from which each known value was read. Stored chunks never change, so the same chunks mean the
+    /// same value.
     runs: BTreeMap<String, Vec<StoredChunk>>,
     /// The known value of each denylist in force, possibly an earlier one.
     lists: ClusterValues,
@@ -48,14 +50,14 @@ pub(crate) struct SettingsFollower {
     copied: ClusterValues,
     /// The long denylists whose latest version isn't in force yet.
     pending: BTreeMap<String, PendingDenylist>,
-    /// The problems of the values that couldn't be read from the catalog.
+    /// The error message for each value that couldn't be read from the catalog.
     unreadable: BTreeMap<String, String>,
     /// Whether the member has caught up since it last had no leader. Only then do the commands that change a list
     /// wait for this member.
     is_current: bool,
     /// Whether the member's copies may be older than the known values.
     is_unsaved: bool,
-    /// Whether a change was obeyed without reading the other values.
+    /// Whether a change was applied without rereading the other values, which therefore still need a check.
     is_check_due: bool,
     in_force: EffectiveSettings,
     denylist: ActiveDenylist,
@@ -76,7 +78,7 @@ struct PendingDenylist {
 }
 
 impl KnownSettings {
-    /// Blocks on the file.
+    /// Reads the cached settings. Blocks the thread on file I/O.
     pub(crate) fn read(data_dir: &Path, own: EffectiveSettings) -> Self {
         Self { own, data_dir: data_dir.to_owned(), kept: Arc::new(SettingsCache::read(data_dir)) }
     }
@@ -88,7 +90,7 @@ impl KnownSettings {
 }
 
 impl SettingsFollower {
-    /// Puts in force what the member knows by itself.
+    /// Applies the settings that the member knows without the catalog.
     pub(crate) async fn start(node: &Node, known: KnownSettings, denylist: ActiveDenylist) -> Self {
         let mut follower = Self {
             node: node.clone(),
@@ -124,7 +126,7 @@ impl SettingsFollower {
         self.hosts.subscribe()
     }
 
-    /// To be set once the member serves HTTP.
+    /// The sender for the listeners' problems, to be set once the member serves HTTP.
     pub(crate) fn listeners(&self) -> watch::Sender<ListenerProblems> {
         self.listeners.clone()
     }
@@ -164,7 +166,8 @@ impl SettingsFollower {
         let dir = self.known.data_dir.clone();
         let begun = Instant::now();
         let key = &load.key;
-        // The member's copy has no checksum, so it only stands in for blocks that are unavailable, as in a bucket.
+        // The member's copy has no checksum, so it is used only if the list's blocks are unavailable, as they may be in
+        // a bucket.
         let has_unread_copy = self.known.kept.values.contains_key(key)
             && !self.lists.contains_key(key)
             && self.pending.get(key).is_some_and(|pending| pending.problem.is_none());
@@ -182,7 +185,7 @@ impl SettingsFollower {
         self.look().await;
     }
 
-    /// Looks once more at the end, because a later change deletes the blocks of a list.
+    /// Follows changes until `done`. Checks once more at the end, because a later change deletes the blocks of a list.
     async fn follow_until(&mut self, done: &Notify) {
         let mut is_done = false;
         while !is_done {
@@ -197,7 +200,8 @@ impl SettingsFollower {
 
     async fn finish_load(&mut self, load: &ListLoad, loaded: Result<LongDenylist, String>, took: Duration) {
         let key = &load.key;
-        // A version that lacks only appended rules is used, or frequent appends would keep the file from loading.
+        // Use a version that lacks only appended rules. Otherwise frequent appends would keep the file from ever
+        // loading.
         let Some(mut pending) = self.pending.get(key).filter(|it| it.load.value.starts_with(&load.value)).cloned()
         else {
             return;
@@ -207,7 +211,7 @@ impl SettingsFollower {
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
-            // An attempt may parse most of the list before it fails.
+            // Back off in proportion to the time taken, because an attempt may parse most of the list before it fails.
             pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         }
         // The member's copy may be outdated, so the appended rules stay in force beside it.
@@ -256,7 +260,7 @@ impl SettingsFollower {
             let mut problems = BTreeMap::new();
             let mut read = BTreeMap::new();
             let mut pending = BTreeMap::<String, PendingDenylist>::new();
-            // In reverse, a list's index comes before the list.
+            // Iterate in reverse, so that a list's index comes before the list.
             for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<KeyRecord>().map(|head| head.value) {
@@ -302,7 +306,8 @@ impl SettingsFollower {
             self.unreadable = problems;
             self.obey(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
-            // No request waits now. The next look reports a damaged value, which a new member couldn't read.
+            // No request is waiting now, so check the stored values. The next pass reports a damaged value, which a new
+            // member couldn't read.
             for (key, runs) in core::mem::take(&mut self.runs) {
                 let (pages, unread) = mpsc::channel(1);
                 drop(unread);
@@ -318,7 +323,7 @@ impl SettingsFollower {
         Ok(())
     }
 
-    /// `None` if this version is in force.
+    /// The pending load for this version of a list; `None` if the version is already in force.
     fn pending_for(&self, load: ListLoad) -> Option<PendingDenylist> {
         let key = &load.key;
         if [&self.lists, &self.copied, &self.known.kept.values].iter().all(|it| it.get(key) == Some(&load.placeholder))
@@ -326,7 +331,8 @@ impl SettingsFollower {
             return None;
         }
         let earlier = self.pending.get(key);
-        // No command waits for a list in the catalog, and its appended rules can't be told from the others.
+        // A list stored in the catalog holds requests back: no command waits for it to load, and its appended rules
+        // can't be separated from the others.
         let holds_requests = !self.is_current
             || !load.value.contains(FILE_RULE)
             || earlier.is_some_and(|it| it.holds_requests)
@@ -341,7 +347,7 @@ impl SettingsFollower {
         let loading = self.pending.keys().map(|key| (key.as_str(), SettingStatus::Loading));
         let failing = unusable.iter().map(|key| (key.as_str(), SettingStatus::Unusable));
         self.watch.report(LogIndex(self.read.unwrap_or_default()), loading.chain(failing));
-        // At the start, this is reached before the kept list is read.
+        // At startup, this code runs before the cached list has been read.
         let mut needed = self.known.kept.values.keys().chain(unusable.iter()).filter(|key| key.starts_with(DENYLIST));
         if !needed.all(|key| self.lists.contains_key(key)) {
             self.watch.obeyed(LogIndex::ZERO);
@@ -442,7 +448,7 @@ impl SettingsFollower {
         self.lists = lists;
         if let Err(error) = written {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
-            // The next change then reads and writes the lists again.
+            // Forget the lists, so that the next change reads and writes them again.
             self.runs.retain(|key, _| !is_denylist(key));
             self.copied.clear();
         }

@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster_settings::values::ClusterSettingError;
 
-/// Doesn't wait for a member that is down or has no quorum: it loads the list when it catches up.
+/// Waits until the members have loaded the list. Skips a member that is down or has no quorum: it loads the list when
+/// it catches up.
 pub(super) async fn until_in_force(client: &Client, key: &str) -> Result<(), ClusterSettingError> {
     let members = client.status_all().await.into_iter().filter(|(_, status)| status.is_ok());
     let nodes: Vec<NodeId> = members.map(|(member, _)| member.node).collect();

@@ -40,7 +40,7 @@ impl ListFile {
         (file, blocks)
     }
 
-    /// The list's part of a chunk.
+    /// The list text in a chunk, without the salt.
     pub(super) fn text_of(chunk: &Block) -> &[u8] {
         chunk.bytes().get(SALT_BYTES..).unwrap_or_default()
     }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::cluster_settings::cache::{LongDenylist, PLACEHOLDER};
 use crate::cluster_settings::list_file::{ListFile, ListLayout, appended};
 
-/// What a member needs to read one version of a list.
+/// The data that a member needs to read one version of a list.
 pub(super) struct ListLoad {
     pub(super) key: String,
     /// The list's value in the catalog.
@@ -38,7 +38,7 @@ impl ListLoad {
         lines.flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// The list, or the problem with it. A block may take `block_time`.
+    /// Loads the list, or returns an error message. Reading one block may take `block_time`.
     pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
         let layout = ListLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
         let (sender, mut pages) = mpsc::channel(PAGES_MAX);

@@ -40,7 +40,7 @@ pub async fn set(client: &Client, key: &str, value: &str) -> Result<(), ClusterS
 /// Up to 32 KiB of rules need only a quorum: no free space for blocks, no bucket, and no readable list file.
 ///
 /// # Errors
-/// See [`ClusterSettingError`]. The call may be repeated after any error; the rules may then stand twice.
+/// See [`ClusterSettingError`]. The call may be repeated after any error; the rules may then appear twice.
 pub async fn deny(client: &Client, rules: &str) -> Result<(), ClusterSettingError> {
     deny_in(client, DENYLIST, rules).await
 }
@@ -84,7 +84,7 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
         list.push('\n');
     }
     list.push_str(rules);
-    // The rules are valid alone. If they aren't after another rule, they have a header.
+    // The new rules are valid on their own. If they are invalid after another rule, they must contain a header.
     let with_plain_rule = list.replacen(FILE_RULE, PLAIN_RULE, 1);
     valid(key, &with_plain_rule).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
         Ok(_) => error,
@@ -97,7 +97,7 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
         return Box::pin(replace_list(client, key, found, &list)).await;
     }
     append_in_catalog(client, key, found, &list).await?;
-    // Denials apply at once. An exception reaches the rules of a file only when the file is parsed again.
+    // Denials apply at once. An exception affects the rules of a file only when the file is parsed again.
     if list.contains(FILE_RULE) && rules.lines().any(|line| line.trim_start().starts_with('!')) {
         Box::pin(until_in_force(client, key)).await?;
     }
@@ -212,7 +212,8 @@ fn sites_of(value: &str) -> BTreeMap<String, String> {
     shared.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect()
 }
 
-/// Lets each member go by its own setting again. Returns whether the cluster had a value.
+/// Removes the cluster's value, so that each member uses its own setting again. Returns whether the cluster had a
+/// value.
 ///
 /// # Errors
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
@@ -276,7 +277,7 @@ pub(crate) fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSet
     checked(key, value).map_err(ClusterSettingError::Invalid)
 }
 
-/// Replaces [`FILE_RULE`] while a value is validated. It is as long, so that the size limit is exact.
+/// Replaces [`FILE_RULE`] while a value is validated. It has the same length, so that the size limit is exact.
 const PLAIN_RULE: &str = "/ipns/placeholder-for-the-rules-of-the-file.invalid/";
 
 const _: () = assert!(PLAIN_RULE.len() == FILE_RULE.len());

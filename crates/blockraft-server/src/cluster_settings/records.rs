@@ -1,9 +1,10 @@
-//! The references in which members tell how they stand to the cluster's settings.
+//! The references in which members report their own settings, and whether they can use the cluster's.
 
 use blockraft_catalog::Reserved;
 use serde::{Deserialize, Serialize};
 
-/// What a member says of one key. Its record has a list of these; there are no records while all have the defaults.
+/// A member's report on one setting. The member's record is a list of these. There are no records while all members use
+/// the defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SettingReport {
     /// A digest of the member's own value; `None` for the default.
@@ -12,11 +13,13 @@ pub(super) struct SettingReport {
     pub(super) fails: bool,
 }
 
-/// The node's id follows.
+/// The prefix of the references with the members' setting reports. The node id follows.
 pub(super) const STANCES: &str = Reserved::MemberSettings.prefix();
 
-/// The node's id follows. The reference exists while the member has sites to serve, but no gateway.
+/// A reference prefix, followed by the node id. The reference exists while the member has sites to serve, but no
+/// gateway.
 pub(super) const NO_GATEWAY: &str = Reserved::NoGateway.prefix();
 
-/// The node's id follows. The reference exists while owners have tokens, and the member needs none on loopback.
+/// A reference prefix, followed by the node id. The reference exists while owners have tokens, and the member needs
+/// none on loopback.
 pub(super) const OPEN_LOOPBACK: &str = Reserved::OpenLoopback.prefix();

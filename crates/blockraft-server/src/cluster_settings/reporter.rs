@@ -1,4 +1,4 @@
-//! Keeps a member's record of its own settings true, so that any client can compare the members.
+//! Keeps a member's record of its own settings up to date, so that any client can compare the members.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -28,14 +28,14 @@ pub(super) struct SettingsReporter {
     pub(super) listeners: watch::Receiver<ListenerProblems>,
 }
 
-/// What the member's HTTP listeners lack. Everything is false until they have started.
+/// The problems of the member's HTTP listeners. All fields are false until the listeners have started.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ListenerProblems {
     pub(crate) lacks_gateway: bool,
 }
 
 impl SettingsReporter {
-    /// Nothing is written while the record is right.
+    /// Updates the member's record, but writes nothing while the record is correct.
     pub(super) async fn run(self) {
         loop {
             if self.node.current_leader().is_some()
@@ -76,7 +76,8 @@ impl SettingsReporter {
         Ok(())
     }
 
-    /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`SettingReport`].
+    /// Records whether the member has sites but no gateway. That is normal if another member has a gateway, so it isn't
+    /// reported as a failing [`SettingReport`].
     async fn report_listeners(&self) -> Result<(), anyhow::Error> {
         let ListenerProblems { lacks_gateway } = *self.listeners.borrow();
         let has_sites = self.hosts.borrow().sites().next().is_some();
@@ -85,7 +86,8 @@ impl SettingsReporter {
         self.mark(OPEN_LOOPBACK, false).await
     }
 
-    /// Sets the marker that outlasts the last token, which clients of release 0.7.0 don't set with their tokens.
+    /// Sets the marker that keeps tokens required after the last token is removed. Clients of release 0.7.0 don't set
+    /// it when they create a token.
     async fn require_tokens(&self) -> Result<(), anyhow::Error> {
         let node = &self.node;
         let name = Label::new(Reserved::TokensRequired.prefix())?;

@@ -1,4 +1,4 @@
-//! Makes the references of a member's sites keep their content.
+//! Records a member's sites in the cluster, so that their references keep their content pinned.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Virtua
     loop {
         let sites: BTreeSet<Label> =
             hosts.borrow_and_update().sites().filter_map(|(_, name)| Label::new(name).ok()).collect();
-        // A member without sites only tidies, which can wait.
+        // A member without sites only cleans up old records, so its retry can wait.
         let mut rest = if sites.is_empty() { PERIOD } else { FAILURE_REST };
         match Box::pin(node.serve_sites(&sites)).await {
             Ok(()) => rest = PERIOD,
@@ -28,7 +28,8 @@ pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Virtua
     }
 }
 
-/// The member may have acted on an old catalog, and other members may have left.
+/// How often the sites are recorded again: the member may have acted on an outdated catalog, and other members may have
+/// left.
 const PERIOD: Duration = Duration::from_secs(60);
 
 const FAILURE_REST: Duration = Duration::from_millis(500);

@@ -11,7 +11,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ClusterSettingError {
-    /// The key or the value is wrong. Nothing was changed.
+    /// The key or the value is invalid. Nothing was changed.
     #[error("{0}")]
     Invalid(String),
     /// Another change of this key came in between.
@@ -41,7 +41,7 @@ pub enum ClusterSettingError {
     NotInForce {
         /// The list's key.
         key: String,
-        /// The members, and why.
+        /// The members that haven't loaded the list, with the reasons.
         problem: String,
     },
 }
@@ -54,7 +54,7 @@ pub(super) async fn read(client: &Client, key: &str) -> Result<SettingValue, Clu
     settings_store::read(&SettingReferences(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
-/// Fails if the key has changed since it was `found`.
+/// Writes a value. Fails if the key has changed since it was `found`.
 pub(super) async fn write(
     client: &Client,
     key: &str,
@@ -66,7 +66,7 @@ pub(super) async fn write(
         .map_err(failed)
 }
 
-/// Returns whether the key had a value.
+/// Removes a value, and returns whether the key had one.
 pub(super) async fn remove(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
     settings_store::unset(&SettingReferences(client, Consistency::Linearizable), key).await.map_err(failed)
 }
@@ -105,7 +105,7 @@ impl SettingsStore for SettingReferences<'_> {
     }
 }
 
-/// The references with a prefix, up to a bound.
+/// Lists the references with a prefix, up to a limit.
 pub(super) async fn listed(
     client: &Client,
     prefix: &str,
@@ -114,7 +114,7 @@ pub(super) async fn listed(
     listed_skipping(client, prefix, &[], consistency).await
 }
 
-/// Reads at most one page of the names that begin with each of `unwanted`.
+/// Lists the references with a prefix, but reads at most one page of the names that begin with each of `unwanted`.
 async fn listed_skipping(
     client: &Client,
     prefix: &str,
@@ -136,5 +136,5 @@ async fn listed_skipping(
     }
 }
 
-/// The parts of several longest values.
+/// The listing limit: enough for the parts of several values of the maximum size.
 const LISTED_MAX: usize = 4 * VALUE_BYTES_MAX / PART_BYTES;

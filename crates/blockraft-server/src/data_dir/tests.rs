@@ -35,7 +35,7 @@ fn a_missing_directory_is_never_made() {
     let missing = parent.path().join("node-1");
     assert!(matches!(DataDir::open(&missing), Err(DataDirError::Missing { path }) if path == missing));
     assert!(!missing.exists());
-    // A wiped directory: only the empty folder is left.
+    // A wiped directory: only the empty directory is left.
     fs::create_dir(&missing).expect("made");
     assert!(matches!(DataDir::open(&missing), Err(DataDirError::Missing { .. })));
     assert_eq!(fs::read_dir(&missing).expect("readable").count(), 0);

@@ -37,7 +37,7 @@ fn only_root_is_kept_out_of_the_directory_of_another_user() {
 fn a_new_subdirectory_belongs_to_the_owner_of_the_volume() {
     let volume = tempfile::tempdir().unwrap();
     let owner = |path: &Path| fs::metadata(path).unwrap().uid();
-    // Only root may give a directory away.
+    // Only root may change the owner of a directory.
     let is_root = owner(volume.path()) == 0 && chown(volume.path(), Some(65_534), None).is_ok();
     assert_eq!(check_owner(volume.path()).is_err(), is_root);
     create_subdirectory(volume.path(), "issued").unwrap();

@@ -1,4 +1,4 @@
-//! The file `former-members.toml`: where the members ran that a forced recovery has removed.
+//! The file `former-members.toml`: the addresses of the members that a forced recovery has removed.
 //!
 //! A configuration drops the address of a removed member. The file has the format of `addresses.toml`.
 

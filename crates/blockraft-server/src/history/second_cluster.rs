@@ -12,7 +12,7 @@ use tracing::error;
 
 use crate::stored_fence;
 
-/// A policy that leaves all decisions to another one, and records the highest id among the peers.
+/// A peer policy that delegates all decisions to another policy, and records the highest peer id.
 #[derive(Debug)]
 pub(crate) struct ObservedPolicy {
     inner: Arc<dyn IdentityPolicy>,
@@ -57,7 +57,7 @@ pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch
     let mut memberships = node.memberships();
     let unknown_peer = async {
         let peer = highest_peer.wait_for(|peer| *peer >= first.next_id()).await.map(|peer| *peer).ok()?;
-        // This node may only be behind.
+        // This node may only be lagging, so catch up first.
         while node.count(Consistency::Linearizable).await.is_err() {
             sleep(RETRY_INTERVAL).await;
         }

@@ -81,7 +81,7 @@ impl RecoveryGuard {
         }
     }
 
-    /// The first node at one of the `addresses` that has undone the recovery behind this cluster.
+    /// The first node at one of the `addresses` that has undone the recovery that created this cluster.
     async fn ask_former_members(&self, addresses: fn(&ConnectionFiles) -> Vec<PeerAddress>) -> Option<NodeId> {
         let files = self.files.clone();
         let membership = self.node.memberships().borrow().membership.clone();
@@ -120,7 +120,7 @@ impl RecoveryGuard {
     }
 }
 
-/// Whether a `former` member has undone the recovery behind the cluster of `own`, and knows a leader.
+/// Whether a `former` member has undone the recovery that created the cluster of `own`, and knows a leader.
 ///
 /// One old member without a quorum must not stop the only cluster that works.
 fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
@@ -128,7 +128,8 @@ fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
 }
 
 impl ConnectionFiles {
-    /// The record of a recovery is missing if an older release has made it, or another member.
+    /// The addresses at which former members may run. The recovery's record is missing if an older release or another
+    /// member ran the recovery.
     fn known_addresses(&self) -> Vec<PeerAddress> {
         let first = address_file::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
         let listed = MemberVolume::listed_around(&self.data_dir).unwrap_or_default();
@@ -136,7 +137,7 @@ impl ConnectionFiles {
         former_members::read(&self.data_dir).into_values().chain(first.into_values()).chain(listed).collect()
     }
 
-    /// A node's own certificate isn't valid for clients.
+    /// Client credentials for asking other nodes. A node's own certificate isn't valid for clients.
     fn credentials(&self) -> Option<Credentials> {
         let authority = self.authority.as_deref().and_then(|dir| CaDirectory::open(dir).ok());
         if let Some(authority) = authority {

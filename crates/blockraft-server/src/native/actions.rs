@@ -23,17 +23,18 @@ pub(crate) struct LoggedAction<'a>(pub(crate) &'static str, pub(crate) AuditPoli
 pub(crate) enum AuditPolicy {
     Yes,
     No,
-    /// Unless this page of a collection removes nothing, or this step leaves the value of a setting alone.
+    /// Audited, unless the request is a GC page that removes nothing, or a step that doesn't change the value of a
+    /// setting.
     UnlessIdle,
 }
 
-/// What a request is about. Pins may have a name.
+/// The target of a request. Pins may have a name.
 pub(crate) enum ActionTarget<'a> {
     None,
     Blocks(&'a [Multihash]),
     Uploads(&'a [UnverifiedBlock]),
     Pin(&'a Cid, Option<&'a str>),
-    /// Pins of the owner that comes last.
+    /// The pins of one owner. The last field is the owner's name.
     OwnedPin(&'a Cid, Option<&'a str>, &'a str),
     Rights(&'a str, &'a OwnerUpdate),
     Name(&'a str),

@@ -1,4 +1,4 @@
-//! What the audit log and the request log say about native requests.
+//! Writes the audit log and request log entries for native requests.
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::internal::{RequestLog, RequestRecord};
@@ -14,7 +14,7 @@ use bytes::Bytes;
 use crate::native::actions::{ActionTarget, AuditPolicy, LoggedAction};
 use crate::native::references::OWN_NAMES;
 
-/// The records of a request under way.
+/// The records of a request in flight.
 pub(crate) struct RequestRecords {
     pub(crate) audit: RequestRecord,
     request: RequestRecord,
@@ -22,7 +22,7 @@ pub(crate) struct RequestRecords {
 }
 
 impl RequestRecords {
-    /// `None` if no log takes the request.
+    /// Starts the records of a request; `None` if no log records it.
     pub(crate) fn begin(client: &ClientName, request: Option<&AnyRequest>) -> Option<Self> {
         let LoggedAction(name, audited, object) = request.map_or(LoggedAction::MALFORMED, LoggedAction::of);
         let begin = |log| {
@@ -36,7 +36,7 @@ impl RequestRecords {
         (audit.is_on() || request.is_on()).then_some(Self { audit, request, audited })
     }
 
-    /// Takes the outcome from the frame that the client gets.
+    /// Completes the records, with the outcome from the response frame.
     pub(crate) fn end(self, head: &Bytes, tail: &Bytes) {
         let outcome = if let Ok(response) = Response::decode_parts(head.clone(), tail.clone()) {
             match response {

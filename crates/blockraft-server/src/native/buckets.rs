@@ -10,7 +10,7 @@ use blockraft_types::frames::frame::{EncodeError, Frame};
 use crate::native::operations::{ADMINISTRATOR, elsewhere};
 use crate::native::served_node::ServedNode;
 
-/// The frame of the answer, or of a refusal.
+/// Handles a request, and returns the frame of the response or of a refusal.
 pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,

@@ -1,4 +1,4 @@
-//! Requests about graphs: imports, pins, collection and references.
+//! Requests about DAGs: imports, pins, garbage collection and references.
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
@@ -68,7 +68,7 @@ fn needs_administrator(operation: &DagOperation) -> bool {
             DagChange::SetOwner(..) | DagChange::RemoveOwner(_) => return true,
             _ => return false,
         },
-        // Whoever knows the id of an import can end the import.
+        // Only the administrator may list imports, because anyone who knows an import's id can end it.
         other => return *other == DagOperation::Imports,
     };
     reference.name.starts_with(references::OWN_NAMES)
@@ -193,5 +193,5 @@ fn import_refused(served: &ServedNode, error: &ImportError) -> DagOperationOutco
 const UPGRADE_CLIENT: &str =
     "the node no longer supports this request: upgrade this client and all members, and try again";
 
-/// Rows that one request of a collection looks at.
+/// The number of rows that one GC request examines.
 const SWEEP_PAGE: usize = 1_000;

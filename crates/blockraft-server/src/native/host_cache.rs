@@ -1,4 +1,4 @@
-//! Lookup of members' host names, since clients are told IP addresses.
+//! Resolves and caches members' host names, because clients are given IP addresses.
 
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -37,7 +37,7 @@ impl HostCache {
         if let Some(CachedLookup { found, .. }) = known.filter(|known| known.at.elapsed() < FRESH_FOR) {
             return found;
         }
-        // Concurrent callers get the last answer, so a hanging resolver holds one thread for a name, and not one for
+        // Concurrent callers get the last result, so a hanging resolver holds one thread for a name, and not one for
         // every call.
         let last = known.and_then(|known| known.found);
         self.remember(address, last);
@@ -64,7 +64,7 @@ const FRESH_FOR: Duration = Duration::from_secs(5);
 /// How long an unused name is remembered.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
-/// Clients wait for the answer.
+/// Short, because a client is waiting for the response.
 const LOOKUP_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[cfg(test)]

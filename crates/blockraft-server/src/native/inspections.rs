@@ -1,4 +1,4 @@
-//! Requests that only this node can answer: about its storage, and for a leadership transfer.
+//! Requests that only this node can handle: about its storage, and for a leadership transfer.
 
 use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_protocol::client::{
@@ -10,7 +10,7 @@ use blockraft_types::frames::frame::{EncodeError, Frame};
 use crate::native::operations::ADMINISTRATOR;
 use crate::native::served_node::ServedNode;
 
-/// The frame of the answer, or of a refusal.
+/// Handles a request, and returns the frame of the response or of a refusal.
 pub(crate) async fn perform(
     served: &ServedNode,
     client: &ClientName,
@@ -40,7 +40,7 @@ pub(crate) async fn perform(
             InspectionResult::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
         }
         InspectionRequest::Time => InspectionResult::Time(node.majority_time()).encode(),
-        // Clients of release 0.7.0 ask this after they have created a token, which closes loopback.
+        // Clients of release 0.7.0 ask this after they have created a token, which makes tokens required on loopback.
         InspectionRequest::TrustsLoopback => InspectionResult::TrustsLoopback(false).encode(),
         InspectionRequest::Setting(key) => InspectionResult::Setting(Box::pin(node.setting_status(key)).await).encode(),
         _ => refuse(GiveUpReason::Malformed),

@@ -1,4 +1,4 @@
-//! The operations of the protocol: calls to the node, and its answers in wire format.
+//! The operations of the protocol: calls the node, and converts its results to the wire format.
 
 use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
@@ -25,7 +25,7 @@ use crate::native::status;
 
 /// Performs a request.
 ///
-/// The blocks of the answer count against `share` for as long as it is kept.
+/// The blocks of the response count against `share` for as long as it is kept.
 pub(crate) async fn perform(
     served: &ServedNode,
     client: &ClientName,
@@ -86,15 +86,15 @@ async fn put(served: &ServedNode, request_id: Option<RequestId>, blocks: Vec<Unv
     Ok((position, OperationResult::Put { outcomes: outcomes.into_iter().map(told).collect() }))
 }
 
-/// Puts blocks named without their bytes: the answer confirms their presence, or names a missing block. A block counts
-/// as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for a
-/// repair.
+/// Puts blocks named without their bytes: the response confirms their presence, or names a missing block. A block
+/// counts as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for
+/// a repair.
 async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>) -> OperationOutcome {
     let lacks = |index: usize| {
         let number = u32::try_from(index).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
     };
-    // The copies are read while the read index is under way.
+    // The copies are read while the read index is in progress.
     let batch = served.node.batch(multihashes.clone(), NodeConsistency::Linearizable);
     let are_intact = served.node.has_intact_copies(&multihashes).map(Ok);
     let (batch, are_intact) = try_join(batch, are_intact).await.map_err(|error| unread(served, &error))?;
@@ -103,7 +103,7 @@ async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Ve
         return Err(lacks(index));
     }
     if !are_intact {
-        // Blocks are read one at a time, so room for the longest suffices.
+        // Blocks are read one at a time, so reserving memory for the longest is enough.
         let longest = lengths.iter().flatten().max().map_or(0, |length| *length as usize);
         let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
         share.take(longest).await.map_err(|_| overloaded)?;
@@ -131,7 +131,7 @@ fn members_changed(served: &ServedNode, changed: Result<MembersOutcome, MembersE
         Err(MembersError::NotYet { reason: MembersObstacle::NoLeader, .. }) => {
             return Err(elsewhere(served, RetryElsewhereReason::NoLeader));
         }
-        // Every release reads this refusal. The client finds the reason in the members' reports.
+        // Clients of every release can decode this refusal. The client finds the reason in the members' reports.
         Err(MembersError::LastCopy { .. }) => return Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         Err(MembersError::Stopping) => return Err(elsewhere(served, RetryElsewhereReason::Stopping)),
         Err(_) => ChangeMembersOutcome::NotYet { refusal: None },
@@ -174,7 +174,7 @@ async fn get(
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
     share.take(budget).await.map_err(|_| overloaded)?;
 
-    // No block is read that doesn't fit.
+    // Read only the blocks that fit into the response.
     let fits = |length: &&usize| budget.checked_sub(**length).map(|rest| budget = rest).is_some();
     let count = lengths.iter().take_while(fits).count();
     let mut read = reads::first_blocks(served, &batch, count).await.map_err(|error| unread(served, &error))?;
@@ -191,7 +191,7 @@ async fn get(
 /// The bytes of small blocks in a response when memory is short.
 const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 
-/// The bytes of as many blocks as fit into one answer, from the first on; at least of one block.
+/// The total size of the leading blocks that fit into one response. At least the first block is counted.
 fn fitting_bytes(lengths: &[usize]) -> usize {
     let mut bytes = 0;
     for length in lengths {
@@ -204,7 +204,7 @@ fn fitting_bytes(lengths: &[usize]) -> usize {
 }
 
 async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeConsistency) -> OperationOutcome {
-    // A single block may be answered from here without a read index; several blocks need a common moment.
+    // A single block may be served locally without a read index. Several blocks must be read at the same position.
     let rows = match multihashes {
         [multihash] => served
             .node
@@ -244,7 +244,7 @@ async fn list(
     Ok((position, OperationResult::List { blocks, next }))
 }
 
-/// How many blocks fit into the header of an answer, from the first on.
+/// How many of the leading blocks fit into the header of a response.
 fn fitting(blocks: &[ListedBlock]) -> usize {
     let mut bytes = 0;
     let fits = |block: &&ListedBlock| {
@@ -269,7 +269,7 @@ fn check_lengths(limits: BlockLimits, blocks: &[UnverifiedBlock]) -> Result<(), 
 /// Hashes the received blocks.
 async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<Vec<Block>, Refusal> {
     let said = blocks.into_iter().map(|UnverifiedBlock { multihash, bytes }| (multihash, bytes)).collect();
-    // Without an answer the runtime is shutting down: nothing was done.
+    // If no result arrives, the runtime is shutting down, and nothing was done.
     let stopping = Refusal::RetryElsewhere { reason: RetryElsewhereReason::Stopping, leader: None };
     let verified = served.node.verifier().verify(said).await.ok_or(stopping)?;
     let false_name = |number| Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } };
@@ -318,7 +318,8 @@ pub(crate) fn unwritten(served: &ServedNode, error: &WriteError) -> Refusal {
         },
         WriteError::Stopping => elsewhere(served, RetryElsewhereReason::Stopping),
         WriteError::SessionExpired => Refusal::GiveUp { reason: GiveUpReason::SessionExpired },
-        // The protocol has no reason of its own for a taken turn, and the remedy is the same: another session.
+        // The protocol has no separate reason for a request id that is already used, and the remedy is the same:
+        // another session.
         WriteError::RequestIdTaken { outcome } => {
             warn!(?outcome, "refused_taken_turn");
             Refusal::GiveUp { reason: GiveUpReason::SessionExpired }
@@ -362,11 +363,11 @@ fn later(one: Position, other: Position) -> Position {
 /// The client that may change the members; `init` creates a client of this name.
 pub(crate) const ADMINISTRATOR: &str = "admin";
 
-/// Limit for the bytes of blocks in an answer, unless the first block alone is longer. The client asks again for the
+/// Limit for the bytes of blocks in a response, unless the first block alone is longer. The client asks again for the
 /// rest.
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
-/// Limit for the bytes of names and numbers in a page of a listing. The header of an answer has at most 64 KiB, and
+/// Limit for the bytes of names and numbers in a page of a listing. The header of a response has at most 64 KiB, and
 /// some of it surrounds the page.
 const LISTED_BYTES_MAX: usize = 60 << 10;
 

@@ -154,5 +154,5 @@ fn unchanged(served: &ServedNode, error: OwnerError) -> DagOperationOutcome {
     }
 }
 
-/// The bytes of references after which a page ends, so that the answer fits into the header of a frame.
+/// The bytes of references after which a page ends, so that the response fits into the header of a frame.
 const PAGE_BYTES: usize = 4 << 10;

@@ -1,4 +1,4 @@
-//! Listings of pins. The protocol tells roots without their spelling, and identity CIDs as their stand-ins.
+//! Listings of pins. The protocol sends roots without their CID version, and identity CIDs as their placeholders.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,8 @@ pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Opti
     Ok((page.position, DagResult::Cover { pins, untraced, next: next.map(told_id) }))
 }
 
-/// A page of the other pins. Most blocks with recorded links have no pin, so the search looks at many blocks.
+/// A page of the complete pins without a name. Most blocks with recorded links have no pin, so the search looks at many
+/// blocks.
 pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, seen: Position) -> DagOperationOutcome {
     let consistency = Consistency::Confirmed { at_least: seen };
     let mut pins: Vec<Pin> = Vec::new();
@@ -113,10 +114,10 @@ pub(crate) const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -
     PinId { opened, number }
 }
 
-/// Pins in an answer about one block: with their metadata, less than 30 KiB.
+/// The maximum number of pins in a response about one block. With their metadata, they take less than 30 KiB.
 const COVER_PAGE: usize = 20;
 
-/// The most pages of the catalog that one request reads.
+/// The maximum number of pages of the catalog that one request reads.
 const PIN_SCANS_MAX: usize = 50;
 
 /// A block has a direct and a recursive pin under each codec at most.

@@ -56,7 +56,7 @@ pub(crate) fn refused(served: &ServedNode, error: PinError) -> DagOperationOutco
     }
 }
 
-/// The answer to a write that needs all members to run a recent release.
+/// The response to a failed write that needs all members to run a recent release.
 pub(crate) fn undone(served: &ServedNode, error: &WriteError) -> Result<(Position, DagResult), Refusal> {
     match error {
         WriteError::MemberTooOld { node } => {
@@ -66,7 +66,7 @@ pub(crate) fn undone(served: &ServedNode, error: &WriteError) -> Result<(Positio
     }
 }
 
-/// The error with its causes, cut to the length that an answer may have.
+/// The error with its causes, cut to the length that a response may have.
 fn sentence(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

@@ -21,7 +21,7 @@ struct ReadFailure {
 }
 
 impl ReadFailures {
-    /// Records that a block was called unreadable, or else a whole request.
+    /// Records that a block was reported as unreadable or, without a block, that a whole request was refused.
     pub(crate) fn note(&self, block: Option<Multihash>, error: &ReadError) {
         let of_bucket = match error {
             ReadError::Bucket { what, .. } => Some(what.clone()),
@@ -34,13 +34,13 @@ impl ReadFailures {
         failures.push_back(ReadFailure { block, of_bucket });
     }
 
-    /// The cause of the last such failure, if it was the bucket's.
+    /// The cause of the last recorded failure for `block`, if the bucket caused it.
     pub(crate) fn of_bucket(&self, block: Option<Multihash>) -> Option<String> {
         self.0.lock().iter().rfind(|failure| failure.block == block)?.of_bucket.clone()
     }
 }
 
-/// Enough for the round trip until a client asks.
+/// The number of failures kept: enough for the round trip until a client asks for the cause.
 const FAILURES_MAX: usize = 4_096;
 
 #[cfg(test)]

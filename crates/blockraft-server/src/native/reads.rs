@@ -6,7 +6,7 @@ use futures::future::join_all;
 
 use crate::native::served_node::ServedNode;
 
-/// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
+/// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the response comes in time.
 pub(crate) async fn first_blocks(
     served: &ServedNode,
     batch: &ReadBatch,
@@ -19,7 +19,7 @@ pub(crate) async fn first_blocks(
     let mut has_failed = false;
     while found.len() < count && !has_failed {
         let indexes = found.len()..count.min(found.len() + at_once);
-        // The client hashes the bytes.
+        // The node needn't verify the hash here, because the client does.
         for read in join_all(indexes.map(|index| batch.read_vouched(index))).await {
             found.push(match read {
                 Ok(Some(block)) => GetResult::Present(block.bytes().clone()),
@@ -36,5 +36,5 @@ pub(crate) async fn first_blocks(
     Ok(found)
 }
 
-/// The concurrent reads of one get: all blocks of a request of `blockraft-client`.
+/// The maximum number of concurrent reads for one get. It covers all blocks in a request of `blockraft-client`.
 const READS_MAX: usize = 64;

@@ -58,7 +58,7 @@ pub(crate) async fn change(served: &ServedNode, request_id: RequestId, change: R
     }
 }
 
-/// Clients of release 0.7.0 ask this before they store a denylist.
+/// Checks that the cluster supports stored denylists. Clients of release 0.7.0 request this before they store one.
 pub(crate) async fn require_denylists_version(served: &ServedNode) -> DagOperationOutcome {
     match Box::pin(served.node.require_version(catalog::ClusterVersion::Denylists)).await {
         Ok(()) => Ok((served.node.status().last_applied(), DagResult::ReferenceChanged)),

@@ -1,4 +1,5 @@
-//! Room for the blocks of answers, from before the read until the client has taken them.
+//! The memory budget for the blocks in responses. Memory is reserved from before the read until the client has received
+//! the blocks.
 //!
 //! A request of a few bytes may ask for millions, and a client that doesn't read leaves them in memory here. So all
 //! responses draw on the node's memory budget, and those to a single client take at most a quarter of it: a slow client
@@ -14,14 +15,14 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// The room of a node.
+/// A node's memory budget for responses.
 #[derive(Debug)]
 pub(crate) struct ResponseBudget {
     budget: MemoryBudget,
     clients: Mutex<BTreeMap<ClientName, Weak<Semaphore>>>,
 }
 
-/// The room of one answer, empty at first.
+/// The memory reserved for one response; none at first.
 #[derive(Debug)]
 pub(crate) struct BudgetShare {
     budget: MemoryBudget,
@@ -29,7 +30,7 @@ pub(crate) struct BudgetShare {
     held: Option<(OwnedSemaphorePermit, ReclaimableValue<MemoryReservation>)>,
 }
 
-/// Other answers took the room for too long.
+/// Other responses held the budget for too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BudgetTimeout;
 
@@ -38,7 +39,7 @@ impl ResponseBudget {
         Self { budget, clients: Mutex::default() }
     }
 
-    /// The room for a further answer to `client`.
+    /// Creates an empty share of the budget for a response to `client`.
     pub(crate) fn share(&self, client: &ClientName) -> BudgetShare {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
@@ -53,8 +54,8 @@ impl ResponseBudget {
 }
 
 impl BudgetShare {
-    /// Takes room for `bytes` at once, and waits for it. Only for an answer that holds no room yet: answers that hold
-    /// room while waiting for more could deadlock.
+    /// Reserves `bytes` in one step, and waits until they are available. Call this only on an empty share: responses
+    /// that hold memory while waiting for more could deadlock.
     pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), BudgetTimeout> {
         assert!(self.held.is_none(), "a response reserves all its memory in one call");
         let taken = timeout(WAIT_TIMEOUT, async {
@@ -69,13 +70,13 @@ impl BudgetShare {
     }
 }
 
-/// A block longer than a client's room takes all of it.
+/// The amount to charge for `bytes`. A block that is longer than a client's limit takes the whole limit.
 fn charge(bytes: usize) -> u32 {
     u32::try_from(bytes.min(CLIENT_BYTES_MAX)).unwrap_or(u32::MAX)
 }
 
-/// Limit for the bytes of blocks in all answers to one client.
+/// Limit for the bytes of blocks in all responses to one client.
 const CLIENT_BYTES_MAX: usize = 32 << 20;
 
-/// How long an answer waits for room. A refused client may ask again.
+/// How long a response waits for memory. A refused client may retry.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -27,7 +27,7 @@ pub struct NodeInfo {
     pub release: String,
     /// When the process started.
     pub started: Instant,
-    /// Client addresses of members without an address in the configuration: the founding members.
+    /// Client addresses of members without an address in the configuration: the initial members.
     pub addresses: BTreeMap<NodeId, SocketAddr>,
 }
 
@@ -41,7 +41,7 @@ impl ServedNode {
         }
     }
 
-    /// The address of `node` for clients, also behind a host name.
+    /// The address of `node` for clients, after resolving a host name if necessary.
     pub(crate) async fn look_up(&self, node: NodeId) -> Option<SocketAddr> {
         let Some(address) = self.named(node) else { return self.address_of(node) };
         let found = self.names.look_up(&address).await?;

@@ -1,4 +1,4 @@
-//! The service: requests in, answers out.
+//! The service, which accepts native requests and sends the responses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,7 +33,7 @@ pub struct Service {
     budget: Arc<ResponseBudget>,
 }
 
-/// An answer in the two parts of its frame; its blocks take up room until the value is dropped.
+/// A response, as the two parts of its frame. Its blocks count against the memory budget until the value is dropped.
 #[derive(Debug)]
 pub struct OutgoingResponse {
     /// The first part; at most 64 KiB.
@@ -56,14 +56,14 @@ impl Service {
 
     /// Serves until the listener is closed, as happens when the node's transport closes.
     ///
-    /// Requests under way are finished by tasks of their own.
+    /// Requests in flight are finished by tasks of their own.
     pub async fn run(self, listener: ClientListener) {
         self.run_with(listener, |_| None).await;
     }
 
-    /// As [`run`](Self::run), but `other` sees the head of each request first, and may give the head of the answer.
+    /// As [`run`](Self::run), but `other` sees the head of each request first, and may return the head of the response.
     ///
-    /// For short questions outside of the native protocol, whose heads begin with `bR`.
+    /// This is meant for short requests outside the native protocol. The heads of native requests begin with `bR`.
     pub(crate) async fn run_with(self, listener: ClientListener, other: impl Fn(&[u8]) -> Option<Bytes> + Send) {
         while let Some(ClientRequest { client, header, body, responder }) = listener.accept().await {
             let permit = Arc::clone(&self.requests).try_acquire_owned().ok();
@@ -86,8 +86,8 @@ impl Service {
         }
     }
 
-    /// Accepts no further requests, so that clients turn to other nodes, and waits until accepted ones are answered,
-    /// for `timeout` at most.
+    /// Stops accepting requests, so that clients fail over to other nodes. Waits up to `timeout` until the accepted
+    /// requests have their responses.
     pub async fn finish(&self, timeout: Duration) {
         self.drain(timeout).await;
     }
@@ -99,9 +99,9 @@ impl Service {
         timeout(time_max, self.requests.acquire_many(all)).await.is_ok()
     }
 
-    /// Answers a client's request; malformed bytes get a refusal.
+    /// Responds to a client's request; malformed bytes get a refusal.
     ///
-    /// Waits a bounded time for room while answers hold too many bytes of blocks.
+    /// Waits a bounded time for memory while other responses hold too many bytes of blocks.
     pub async fn respond(&self, client: &ClientName, head: Bytes, tail: Bytes) -> OutgoingResponse {
         let mut share = self.budget.share(client);
         let served = &self.served;
@@ -138,7 +138,7 @@ impl OutgoingResponse {
         let (head, tail) = match frame {
             Ok(frame) => frame.into_parts(),
             Err(error) => {
-                // Answers are built within the wire's limits.
+                // This shouldn't happen, because responses are built within the protocol's limits.
                 error!(error = &error as &dyn std::error::Error, "unencodable_answer");
                 (Bytes::new(), Bytes::new())
             }
@@ -151,5 +151,5 @@ const fn refused(reason: GiveUpReason) -> Response {
     Response::Refused(Refusal::GiveUp { reason })
 }
 
-/// Requests under way at once; more are refused as busy.
+/// The maximum number of concurrent requests; more are refused as busy.
 const REQUESTS_MAX: usize = 4_096;

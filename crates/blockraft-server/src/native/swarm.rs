@@ -21,7 +21,8 @@ use crate::native::owners;
 use crate::native::pin_lists::{stored_id, told_id};
 use crate::native::served_node::ServedNode;
 
-/// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
+/// Handles a request, and returns the frame of the response or of a refusal. Only the administrator may access private
+/// keys, publish and unpublish.
 pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,
@@ -90,14 +91,14 @@ async fn request_fetch(
         Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
             return Err(unwritten(served, &error));
         }
-        // The pin is open by then.
+        // The pin has already been created when this read fails.
         Err(FetchError::Pin(PinError::Read(_))) => return Err(Refusal::OutcomeUnknown),
         Err(error) => failed(&SwarmErrorKind::Invalid.from_error(&error)),
     };
     Ok((Position::ZERO, result))
 }
 
-/// The status of a root's pin, in either spelling. Pins with a fetch take precedence.
+/// The status of a root's pin, in either CID version. Pins with a fetch take precedence.
 ///
 /// A pin covers nothing while the root is absent, so clients can't look up the name. A part of the name is enough then.
 async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Result<PositionedResult, ReadError> {
@@ -128,7 +129,7 @@ async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Res
 async fn status(served: &ServedNode, id: PinId) -> Result<PositionedResult, ReadError> {
     let pins = served.node.pin_set();
     let mut status = FetchStatus::default();
-    // After a linearizable read the replica has every acknowledged order.
+    // After a linearizable read the replica has every acknowledged pin request.
     let fetch = pins.fetch_state(id, Consistency::Linearizable).await?;
     status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
     let state = pins.state(id).await?;

@@ -1,4 +1,4 @@
-//! A service over a lone node in memory, at the bounds of the protocol.
+//! A service over a single node in memory, at the limits of the protocol.
 
 mod batches;
 mod dags;
@@ -45,7 +45,7 @@ fn service_of(node: Node) -> Service {
     Service::new(node, NodeInfo { release: "test".to_owned(), started: Instant::now(), addresses: BTreeMap::new() })
 }
 
-/// Node `id` of a new cluster with some founding voters.
+/// Node `id` of a new cluster with some initial voters.
 fn config(id: u8, voters: u8) -> NodeConfig {
     let member = |id: u8| (NodeId(id.into()), Incarnation::from_bytes([id; 16]));
     let (node, incarnation) = member(id);

@@ -101,7 +101,7 @@ pub(crate) struct CustomStores {
 pub(crate) enum RebuildTiming {
     #[default]
     AtStart,
-    /// For a program that starts its server again.
+    /// When the other members can spare this node. For a program that restarts its server.
     InTurn,
 }
 

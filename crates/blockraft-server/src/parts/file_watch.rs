@@ -26,14 +26,14 @@ use crate::file_access::is_absent;
 pub(crate) struct FileWatch {
     /// A path of each store, without which the store doesn't open again.
     vital: Arc<[PathBuf]>,
-    /// The folder that the default block store holds open. A rescue mustn't write into its bare mount point.
+    /// The directory that the default block store holds open. A rescue mustn't write into its bare mount point.
     blocks: Option<(PathBuf, Inode)>,
     /// Empty with a custom block store.
     segments: Weak<SegmentStore>,
     lacks_segments: AtomicBool,
 }
 
-/// The device, and the number there.
+/// The device and inode numbers.
 type Inode = (u64, u64);
 
 impl FileWatch {
@@ -42,7 +42,7 @@ impl FileWatch {
         let log = directory.log().join("db/CURRENT");
         let catalog = directory.catalog().join("CURRENT");
         let paths = [directory.path().to_owned(), log, catalog, directory.blocks()].into_iter();
-        // Custom stores lack these paths.
+        // Skip absent paths: custom stores don't have them.
         let vital = paths.flat_map(path::absolute).filter(|path| !is_absent(path)).collect();
         let blocks = path::absolute(directory.blocks()).ok().filter(|_| segments.strong_count() > 0);
         let blocks = blocks.and_then(|path| inode(&path).map(|opened| (path, opened)));
@@ -68,7 +68,7 @@ impl FileWatch {
     async fn find_stores(&self) -> Result<(), anyhow::Error> {
         let vital = Arc::clone(&self.vital);
         let blocks = self.blocks.clone();
-        // Other errors may pass, and the stores report them.
+        // Other errors may be temporary, and the stores report them.
         let gone = spawn_blocking(move || {
             let replaced = blocks.filter(|(path, opened)| inode(path).is_some_and(|now| now != *opened));
             let removed = vital.iter().find(|path| matches!(path.try_exists(), Ok(false)));

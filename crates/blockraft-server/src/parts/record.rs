@@ -21,7 +21,7 @@ use crate::file_access::is_absent;
 #[serde(deny_unknown_fields)]
 pub(crate) struct CustomStoresRecord {
     format: u32,
-    /// The replaced stores, by the folder of the default store.
+    /// The replaced stores, by the directory name of the default store.
     custom: BTreeSet<String>,
     /// Whether a node has started on the stores.
     pub(crate) used: bool,

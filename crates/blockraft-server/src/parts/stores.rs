@@ -171,7 +171,7 @@ fn open_or_rebuild(
     if replacement::replace(directory, files, config, health)? {
         return open();
     }
-    // The sound part of the only catalog is worth serving.
+    // This is the only catalog, so its intact part is still worth serving.
     health.clear()?;
     open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
 }
@@ -245,7 +245,7 @@ fn open_blocks(
     let files = files.store().with_index_cache(limits.cache_bytes_each());
     let options = SegmentOptions { reserve_bytes: limits.reserve_or_default(), ..SegmentOptions::default() };
     let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
-        // The index shows that the disk is mounted.
+        // The index exists, which shows that the disk is mounted.
         Err(BlocksError::Missing { path })
             if is_directory(&directory.blocks().join("index"))? && has_peers(directory) =>
         {

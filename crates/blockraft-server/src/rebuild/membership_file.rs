@@ -1,6 +1,6 @@
 //! The file `membership`: a copy of the configuration in force, for a start without the catalog.
 //!
-//! The copy decides only whether a rebuild begins and whom the node dials. No vote is counted by the copy.
+//! The copy decides only whether a rebuild begins and whom the node dials. The copy is never used to count votes.
 
 use core::time::Duration;
 use std::fs::File;
@@ -35,7 +35,7 @@ pub(crate) async fn keep(node: &Node, directory: PathBuf) {
         let write = move || match read(&directory) {
             Ok(Some(kept)) if kept == membership => Ok(()),
             Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership))
-                // An outdated copy could permit a rebuild without a source.
+                // Remove an outdated copy, which could allow a rebuild although no other member can supply the catalog.
                 .inspect_err(|_| drop(durable_file::remove(&directory.join(FILE)))),
         };
         if let Ok(Err(error)) = spawn_blocking(write).await {
@@ -52,7 +52,7 @@ fn encode(membership: &Membership) -> Vec<u8> {
 }
 
 const FILE: &str = "membership";
-/// Ends with the version.
+/// The file's magic bytes. The last byte is the format version.
 const MAGIC: &[u8] = b"brmembr\x01";
 const BYTES_MAX: u64 = 1 << 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);

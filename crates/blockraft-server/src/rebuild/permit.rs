@@ -1,7 +1,7 @@
 //! Lets one member at a time drop its log, and only while all others hold theirs.
 //!
-//! A member claims the turn in a reference, and goes only if every member has that entry soon afterwards. A member that
-//! is stopped or rebuilding lacks the entry. Others leave a claim alone for longer than its holder takes to stop.
+//! A member claims the permit in a reference, and stops only if every member has that entry soon afterwards. A member
+//! that is stopped or rebuilding lacks the entry. Others leave a claim alone for longer than its holder takes to stop.
 
 use core::time::Duration;
 
@@ -10,7 +10,7 @@ use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
-/// The node, and a random number.
+/// A claim on the rebuild permit: the node id, and a random number.
 type RebuildClaim = (u64, u64);
 
 /// Resolves when the others can spare this node, which must then stop.
@@ -24,7 +24,7 @@ pub(crate) async fn take(node: &Node) {
         }
         let expected = match claim(node).await {
             Ok(claim) => claim,
-            // The damage has hit the references.
+            // The references themselves are damaged, so no permit can be claimed.
             Err(ReadError::Storage { .. }) => return,
             Err(_) => continue,
         };
@@ -47,7 +47,7 @@ pub(crate) async fn take(node: &Node) {
     }
 }
 
-/// Ends this node's turn, if it has one.
+/// Releases the rebuild permit, if this node holds it.
 pub(crate) async fn release(node: &Node) {
     if let Some(own) = claim(node).await.ok().flatten().filter(|claim| is_own(node, claim)) {
         let change = ReferenceChange { name: name(), expected: Some(own), target: None };
@@ -83,5 +83,5 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
 
-/// Longer than the lifetime of a claim and the stop of a server together.
+/// How long other members leave a claim alone: longer than a claim's lifetime plus the time to stop a server.
 const TAKEOVER_TIME: Duration = Duration::from_secs(45);

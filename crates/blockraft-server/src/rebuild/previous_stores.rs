@@ -1,6 +1,6 @@
-//! The catalog and the log from before a rebuild, and the way back to them.
+//! Saves the catalog and the log from before a rebuild, and can put them back.
 //!
-//! The folders `catalog` and `log` never move, since either may be a mount point.
+//! The directories `catalog` and `log` never move, since either may be a mount point.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,7 +12,7 @@ use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::durable_file;
 use crate::file_access::{is_directory, metadata};
 
-/// The folder with the old catalog, and with the old log in `log`. It exists for as long as the rebuild takes.
+/// The directory with the old catalog, and with the old log in `log`. It exists for as long as the rebuild takes.
 pub(crate) fn aside(directory: &Path) -> PathBuf {
     directory.join("catalog").join(DAMAGED_CATALOG)
 }
@@ -42,7 +42,7 @@ pub(crate) fn move_catalog(directory: &DataDir) -> io::Result<()> {
     fs::create_dir_all(to.join(MOVED)).and_then(|()| sync(&to))
 }
 
-/// Ends the rebuild, and puts the old catalog and log in their places.
+/// Ends the rebuild, and moves the old catalog and log back.
 pub(crate) fn put_back(directory: &DataDir) -> io::Result<()> {
     durable_file::rename(&aside(directory.path()), &directory.catalog().join(RETURNING))?;
     finish_return(directory)
@@ -108,7 +108,7 @@ fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// An empty folder, made once all files of the old catalog are aside.
+/// An empty directory that marks that all files of the old catalog have been moved aside.
 const MOVED: &str = "moved";
 
 const RETURNING: &str = "returning";

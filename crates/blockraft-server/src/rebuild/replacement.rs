@@ -1,7 +1,7 @@
 //! Replaces the damaged catalog of a stopped node by an empty one.
 //!
-//! A start repeats all steps while the marker `catalog.damaged` exists. The folder `catalog/damaged` holds the old files
-//! until the new catalog has caught up.
+//! A start repeats all steps while the marker `catalog.damaged` exists. The directory `catalog/damaged` holds the old
+//! files until the new catalog has caught up.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ impl CatalogSource {
 /// The node runs, is rebuilding already, or has no source for a new catalog.
 pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
-    // A second request would drop the log without waiting for the node's turn.
+    // A second request would drop the log without waiting for the rebuild permit.
     ensure!(
         !is_present(&aside(path))?,
         "a rebuild is under way: start the node, and wait for `catalog_rebuilt` in its log"
@@ -73,12 +73,13 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     Ok(())
 }
 
-/// Whether the marker lets the node try its catalog first: no rebuild is due, or under way.
+/// Whether the marker lets the node try its catalog first: no rebuild is due, or in progress.
 pub(crate) fn may_wait(directory: &DataDir, health: &DatabaseHealth) -> bool {
     is_absent(&aside(directory.path())) && !fs::read(health.marker()).is_ok_and(|marker| marker.trim_ascii() == DUE)
 }
 
-/// Leaves a rebuild that would cost the log to the running node, which waits for its turn. Returns whether it did.
+/// If a rebuild would discard the log, defers it to the running node, which waits for the rebuild permit. Returns
+/// whether the rebuild was deferred.
 pub(crate) fn defer(
     directory: &DataDir,
     config: &NodeConfig,
@@ -139,7 +140,7 @@ pub(crate) fn replace(
     Ok(true)
 }
 
-/// The place before the first entry of the node's log.
+/// The position before the first entry of the node's log.
 pub(crate) fn beginning(config: &NodeConfig) -> Anchor {
     let chain = ChainDigest::genesis(config.identity.cluster, config.group, &config.genesis);
     Anchor { position: Position::ZERO, chain }
@@ -148,7 +149,7 @@ pub(crate) fn beginning(config: &NodeConfig) -> Anchor {
 /// The content of the marker that makes a start rebuild, whatever the other members do.
 pub(crate) const DUE: &[u8] = b"now";
 
-/// The content of a marker that a start has found. Unlike damage, a request wouldn't be found again.
+/// The content of a marker that a start has found. Unlike damage, an operator's request wouldn't be detected again.
 pub(crate) const REQUESTED: &[u8] = b"requested\n";
 
 /// The content of the marker while the cluster can't do without the node's log. A start then tries the catalog again.

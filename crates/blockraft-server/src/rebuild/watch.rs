@@ -27,7 +27,7 @@ pub(crate) async fn follow(node: Node, directory: PathBuf) {
             }
         }
         permit::release(&node).await;
-        // The search at the start has seen few rows.
+        // Search for lost copies again, because the search at startup saw only a few rows.
         node.note_lost_copies();
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");
@@ -58,7 +58,8 @@ pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
     }
 }
 
-/// Resolves once the catalog is damaged and the cluster can do without this node. Until then, the sound part is served.
+/// Resolves once the catalog is damaged and the cluster can do without this node. Until then, the intact part is
+/// served.
 pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     while !health.is_damaged() {
         sleep(LOOK_INTERVAL).await;
@@ -94,9 +95,10 @@ are down. If the other voters are a healthy majority, you can also replace this 
 const NO_LEADER: &str = "start the other members; if healthy members are a minority, run `blockraft recover` on one of \
 them; if all are rebuilding, `recover` falls back to the saved files; if those are damaged, see `blockraft backup restore --help`";
 
-/// After all keys of a catalog.
+/// A key that sorts after all keys of a catalog.
 const END: &[u8] = &[u8::MAX; 8];
-/// A rolling restart stops the next member as soon as this one is ready, which is no time to leave again.
+/// How long a requested rebuild waits after the start. A rolling restart stops the next member as soon as this one is
+/// ready, so this one must not stop again at that moment.
 const REQUEST_DELAY: Duration = Duration::from_secs(5);
 const PAGE: usize = 256;
 const PAUSE: Duration = Duration::from_millis(50);

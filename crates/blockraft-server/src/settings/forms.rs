@@ -18,9 +18,9 @@ use crate::{address, input_rules};
 /// A value as it was given.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum RawValue {
-    /// In the file.
+    /// A value from the settings file.
     Toml(Value),
-    /// In a variable or flag, already cleaned.
+    /// A value from a variable or flag, already cleaned.
     Text(String),
 }
 
@@ -99,7 +99,7 @@ pub(super) fn word<'de, D: Deserializer<'de>, T: KeywordEnum>(from: D) -> ReadRe
     read(from, T::CHOICE, |given| Value::from(given.text()?.trim().to_lowercase()).try_into().ok())
 }
 
-/// A path from the file stays relative; any other starts at the working folder.
+/// Reads a path. A path from the file stays relative; any other is resolved against the working directory.
 pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, PathBuf> {
     match RawValue::deserialize(from)? {
         RawValue::Toml(Value::String(text)) => Ok(Some(text.into())),
@@ -211,7 +211,7 @@ fn is_off(text: &str) -> bool {
     text.trim().eq_ignore_ascii_case("off")
 }
 
-/// The greatest number of TOML.
+/// The largest integer that TOML can hold.
 pub(super) const ANY: u64 = i64::MAX as u64;
 pub(super) const U32: u64 = u32::MAX as u64;
 

@@ -185,7 +185,7 @@ impl KeywordEnum for ShareSetting {
     const CHOICE: &str = "\"off\", \"marked\", \"pinned\" or \"all\"";
 }
 
-/// What is wrong with one setting.
+/// An error in one setting.
 pub(super) struct InvalidSetting {
     pub(super) key: String,
     /// The rest of a sentence that begins with the key.
@@ -237,7 +237,7 @@ fn lossy<S: Serializer>(path: &Option<PathBuf>, to: S) -> Result<S::Ok, S::Error
     path.as_ref().map(|path| path.to_string_lossy()).serialize(to)
 }
 
-/// Notes the fields that a struct asks for, and supplies none.
+/// A deserializer that records the field names that a struct asks for, and supplies no values.
 struct FieldNames(&'static [&'static str]);
 
 impl<'de> Deserializer<'de> for &mut FieldNames {
@@ -263,11 +263,11 @@ impl<'de> Deserializer<'de> for &mut FieldNames {
     }
 }
 
-/// Room for eight packs of 32 MiB: a pack takes an eighth of the room at most.
+/// Enough space for eight packs of 32 MiB: a pack may take at most an eighth of the local space.
 const LOCAL_BYTES_MIN: u64 = 256 << 20;
 
 /// One cache shard each for the catalog and the block index.
 const CACHE_BYTES_MIN: u64 = 16 << 20;
 
-/// Over 30 years. Sums of times can't overflow.
+/// The limit for durations: over 30 years, and small enough that sums of times can't overflow.
 const SECONDS_MAX: u64 = 1_000_000_000;

@@ -29,7 +29,7 @@ pub struct Settings {
     pub listen: Option<SocketAddr>,
     /// The longest block accepted from clients, in bytes; 2 MiB by default, at most 64 MiB.
     pub block_bytes_max: Option<u64>,
-    /// Blocks of up to this many bytes may ride inside the log entry; at most 16,384, the default of `serve`.
+    /// Blocks of up to this many bytes may be stored inline in the log entry; at most 16,384, the default of `serve`.
     pub inline_bytes_max: Option<u32>,
     /// Milliseconds between heartbeats of a leader; 50 by default.
     pub heartbeat_ms: Option<u32>,
@@ -66,7 +66,7 @@ pub enum SettingsError {
     Io {
         /// The file.
         path: PathBuf,
-        /// The error of the file system.
+        /// The file system error.
         #[source]
         source: io::Error,
     },
@@ -102,7 +102,7 @@ pub enum SettingsError {
 }
 
 impl Settings {
-    /// Takes the given values, and leaves those in force in `keys`.
+    /// Takes the values from `keys`, and writes the effective values back to `keys`.
     pub(super) fn of(keys: &mut SettingKeys) -> Self {
         let take = |field: &mut Option<u64>, default: u64| field.replace(field.unwrap_or(default));
         let narrow = |field: &mut Option<u64>, default: u32| take(field, default.into()).map(|found| found as u32);
@@ -130,7 +130,7 @@ impl Settings {
     /// Reads the file at `path` if the file exists.
     ///
     /// # Errors
-    /// As for [`read`](Self::read), except that a missing file is no error.
+    /// As for [`read`](Self::read), except that a missing file isn't an error.
     pub fn read_if_present(path: &Path) -> Result<Self, SettingsError> {
         match Self::read(path) {
             Err(SettingsError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(Self::default()),

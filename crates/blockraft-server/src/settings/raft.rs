@@ -10,7 +10,7 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use crate::settings::keys::SettingKeys;
 use crate::settings::node::Settings;
 
-/// Gives the keys without a value those of a checked `raft`.
+/// Fills the unset keys with the values of `raft`, which must have been validated.
 pub(super) fn fill(keys: &mut SettingKeys, raft: &RaftConfig) {
     keys.heartbeat_ms.get_or_insert(raft.heartbeat_interval.as_millis() as u64);
     keys.election_min_ms.get_or_insert(raft.election_timeout_min.as_millis() as u64);

@@ -1,4 +1,4 @@
-//! The settings for everything around the node's configuration: HTTP, upkeep, bucket and swarm.
+//! The settings for everything around the node's configuration: HTTP, maintenance, bucket and swarm.
 
 use core::num::NonZeroU64;
 use core::time::Duration;
@@ -14,10 +14,10 @@ use crate::settings::keys::{GcSetting, InvalidSetting, SettingKeys, or_default, 
 use crate::settings::memory::default_transfer_bytes;
 use crate::settings::swarm::SwarmSettings;
 
-/// Settings beside `Settings`.
+/// The settings that aren't part of `Settings`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ServiceSettings {
-    /// The folder with the authority's key, from which the node renews its certificate.
+    /// The directory with the CA key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
     /// How long a shutdown only fails `/ready`, before the drain.
     pub(crate) shutdown_delay: Duration,
@@ -57,13 +57,13 @@ pub(crate) struct ServiceSettings {
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
     pub(crate) http_hosts: VirtualHosts,
-    /// Whether web pages of all origins may read the gateway's answers.
+    /// Whether web pages of all origins may read the gateway's responses.
     pub(crate) http_cors: bool,
     /// The address under which clients reach the gateway.
     pub(crate) http_gateway_url: Option<GatewayUrl>,
-    /// The version of Kubo that IPFS clients are told.
+    /// The version of Kubo that is reported to IPFS clients.
     pub(crate) http_kubo_version: Option<String>,
-    /// Whether blocks of up to 4 KiB ride in the log under any load.
+    /// Whether blocks of up to 4 KiB are stored inline in the log under any load.
     pub(crate) inline_under_load: bool,
     /// The read caches of the catalog and the block index together, if the setting was given.
     pub(crate) database_cache_bytes: Option<u64>,
@@ -73,7 +73,7 @@ pub(crate) struct ServiceSettings {
     pub(crate) gc: GcPolicy,
     /// How often and how fast the node hashes its blocks.
     pub(crate) scrub: ScrubPolicy,
-    /// The room for local blocks, and the work on a bucket.
+    /// The space limit for local blocks, and the policy for tiered storage.
     pub(crate) cold: ColdPolicy,
     /// What the node does on the IPFS network, if anything.
     pub(crate) swarm: Option<SwarmSettings>,
@@ -238,17 +238,18 @@ fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Durat
     Some(seconds_or(field, default.unwrap_or_default())).filter(|period| !period.is_zero())
 }
 
-/// With the later steps of a shutdown and a delay of five seconds, this fits the 60 seconds of the manifests.
+/// With the later steps of a shutdown and a delay of five seconds, this fits the 60 seconds that the deployment
+/// manifests allow.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// In place of the parser's error, which would quote a password.
+/// The message that replaces the parser's error, which would quote a password.
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";
 
 /// The settings that turn off the default addresses, which need no token and so must never appear by surprise.
 const OF_EXPOSURE: [&str; 6] =
     ["http_api", "http_gateway", "http_certificate", "http_key", "http_public_reads", "http_insecure"];
 
-/// The settings without a meaning on a node without a gateway.
+/// The settings that have no effect on a node without a gateway.
 const OF_THE_GATEWAY: [&str; 5] =
     ["http_public_shared", "http_subdomain_hosts", "http_sites", "http_cors", "http_gateway_url"];
 const GATEWAY: &str = "http_gateway, for example http_gateway = \"127.0.0.1:8080\"";

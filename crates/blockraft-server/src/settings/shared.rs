@@ -1,4 +1,4 @@
-//! The settings that a cluster can hold for all members, laid over those of one member.
+//! The settings that a cluster can hold for all members, which override a member's own settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ use crate::settings::swarm::sharing;
 /// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
 pub(crate) type ClusterValues = BTreeMap<String, String>;
 
-/// What the settings come to at one member, apart from the denylist.
+/// The effective settings at one member, apart from the denylist.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EffectiveSettings {
     pub(crate) hosts: VirtualHosts,
@@ -37,7 +37,8 @@ impl EffectiveSettings {
         Self { hosts: services.http_hosts.clone(), sharing, gc: services.gc, cold: services.cold }
     }
 
-    /// These settings with the cluster's values in their place, and the problems of values by key.
+    /// Overrides these settings with the cluster's values. Also returns an error message for each unusable value, by
+    /// key.
     pub(crate) fn under(&self, values: &ClusterValues) -> (Self, BTreeMap<String, String>) {
         let mut shared = self.clone();
         let taken =
@@ -140,7 +141,7 @@ fn sentence(InvalidSetting { key, problem }: InvalidSetting) -> String {
 }
 
 /// The settings that a cluster can hold.
-// Members report by the places in this list, so a new key goes to the end.
+// Members report settings by their index in this list, so add new keys at the end.
 pub const KEYS: &[&str] = &[
     DENYLIST,
     "http_sites",

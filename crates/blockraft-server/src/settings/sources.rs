@@ -1,4 +1,4 @@
-//! Merges the settings file, variables and flags, and names the source of a mistake.
+//! Merges the settings file, variables and flags, and names the source of an invalid value.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -166,7 +166,7 @@ fn read(path: &Path) -> Result<RawSettings, SettingsError> {
         .collect())
 }
 
-/// Refuses what is wrong with a value of any form.
+/// Applies the checks that are common to all forms of values.
 pub(super) fn screen(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     if key == PIN_EXPIRY_PAUSED {
         return Err(InvalidSetting::new(key, "applies only to the whole cluster: use `blockraft config set`"));
@@ -239,5 +239,5 @@ const OF_THE_PROGRAM: [&str; 10] = [
 
 const SIMILARITY_MIN: f64 = 0.75;
 
-/// Room for a large table of sites.
+/// The size limit for the settings file: enough for a large table of sites.
 const FILE_BYTES_MAX: u64 = 16 << 20;

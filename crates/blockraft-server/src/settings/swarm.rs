@@ -55,7 +55,7 @@ impl SwarmSettings {
     }
 }
 
-/// Reports and errors show a path, so a secret mustn't pass for one.
+/// Whether the path is really a key. Reports and errors show paths, so a secret must not be accepted as one.
 fn is_key(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().as_encoded_bytes();
     path.to_string_lossy().contains("/swarm/psk/") || (name.len() == 64 && name.iter().all(u8::is_ascii_hexdigit))

@@ -1,4 +1,4 @@
-//! Servers with a folder as their bucket.
+//! Servers that use a directory as their bucket.
 
 use std::fs;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Restores from the checkpoints in a cluster's folder, and into a bucket.
+//! Restores from the checkpoints in a cluster's prefix, and into a bucket.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,7 +28,7 @@ use crate::{Server, ServerError};
 /// A cluster with evicted blocks, a pinned file, a reference and a checkpoint.
 struct Original {
     home: TempDir,
-    /// The cluster's folder in the bucket.
+    /// The cluster's prefix in the bucket.
     prefix: PathBuf,
     root: Cid,
     state: String,

@@ -1,4 +1,4 @@
-//! Starts, stops and restarts of a lone server, and the kinds of errors.
+//! Starts, stops and restarts of a single-node server, and the kinds of errors.
 
 use std::fs;
 use std::net::TcpListener;

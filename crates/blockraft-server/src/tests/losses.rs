@@ -1,4 +1,4 @@
-//! Backups and checkpoints go on without lost blocks, but not without blocks that are only out of reach.
+//! Backups and checkpoints continue without lost blocks, but not without blocks that are only out of reach.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -82,7 +82,7 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
     attach(&server, bucket.path()).await;
     until(|| server.node().bucket_status().traffic.evicted_bytes > 1 << 20).await;
     checkpoint(&server).await;
-    // Unlike an unmount, a rename would let an upload under way make the folder anew.
+    // Unlike an unmount, a rename would let an upload in progress make the directory anew.
     let stored = server.node().bucket_status().last_checkpoint;
     until(|| stored <= server.node().bucket_status().last_point).await;
     let directory = server.node().bucket_status().folder;

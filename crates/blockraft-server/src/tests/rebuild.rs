@@ -208,7 +208,7 @@ async fn a_recovery_goes_back_to_the_files_from_before_a_rebuild() {
     let cluster = filled(&[1, 2, 3], COMPACTING).await;
     let dir = cluster.dir(1);
     let before = survey(&dir).unwrap();
-    // By default, an embedded server waits for no turn.
+    // By default, an embedded server doesn't wait for the rebuild permit.
     for _first_and_repeated in 0..2 {
         fs::write(dir.join("catalog.damaged"), "").unwrap();
         let server = cluster.serve(1, &[]).await.unwrap();

@@ -100,7 +100,7 @@ async fn a_point_outlasts_its_checkpoint_until_a_purge_and_a_stop_outlasts_the_b
     assert_eq!(repository.find(None).await.unwrap().blocks, 1);
 }
 
-/// A node whose newest checkpoint is an increment with 21 blocks, and its folder in the bucket.
+/// A node whose newest checkpoint is an increment with 21 blocks, and its prefix in the bucket.
 async fn with_increment(home: &Path) -> (Server, PathBuf) {
     let server = builder(&home.join("old")).create_if_missing().start().await.unwrap();
     tune(&server);

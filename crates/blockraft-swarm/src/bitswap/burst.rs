@@ -1,8 +1,8 @@
-//! The latest blocks that a peer hasn't confirmed by a cancel.
+//! Tracks the recently sent blocks that a peer hasn't confirmed with a cancel, to work around a stall in Kubo.
 //!
-//! Kubo 0.40.1 removes a peer from a session after 17 late answers, and takes the peer back with its next block. If the
-//! last open wants are answered during the removal of the only peer, the session never sends a want again. So the last
-//! answer of a burst waits until Kubo has taken the others.
+//! Kubo 0.40.1 removes a peer from a session after 17 late responses, and adds the peer again with its next block. If
+//! the last open wants get their responses while the only peer is being removed, the session never sends a want again.
+//! So the last response of a burst waits until Kubo has confirmed the others.
 
 use core::time::Duration;
 use std::collections::VecDeque;

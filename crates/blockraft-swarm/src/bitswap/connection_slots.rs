@@ -1,4 +1,4 @@
-//! The places for incoming connections. An idle peer keeps its place until places run short.
+//! The slots for incoming connections. An idle peer keeps its slot until slots run short.
 //!
 //! Above 224 incoming connections, the node drops the peers that have gone longest without a block.
 
@@ -10,7 +10,7 @@ use libp2p::PeerId;
 
 use crate::bitswap::peer::BitswapPeer;
 
-/// The idle peers that make way for newcomers, the longest idle first.
+/// The idle peers to disconnect so that new peers can connect, the longest idle first.
 pub(crate) fn surplus(peers: &[Arc<BitswapPeer>]) -> Vec<PeerId> {
     let incoming = peers.iter().filter(|peer| peer.is_inbound);
     let taken: usize = incoming.clone().map(|peer| peer.connections.lock().len()).sum();
@@ -24,5 +24,6 @@ pub(crate) const INCOMING_MAX: u32 = 256;
 
 const SPARE: usize = 32;
 
-/// The time for a newcomer's first want, and for a reader's next one.
+/// How long a peer may be idle before it can be dropped. This gives a new peer time for its first want, and a reader
+/// for its next one.
 const IDLE_TIME_MIN: Duration = Duration::from_secs(5);

@@ -25,7 +25,7 @@ pub(crate) struct BitswapExchange {
     tasks: SwarmTasks,
 }
 
-/// A connection's entry among the peers, until the value is dropped.
+/// Keeps a connection registered in the peer table, until the value is dropped.
 #[derive(Debug)]
 pub(crate) struct PeerRegistration {
     exchange: Arc<BitswapExchange>,
@@ -61,7 +61,7 @@ impl BitswapExchange {
         address: &Multiaddr,
         is_inbound: bool,
     ) -> PeerRegistration {
-        // One request each for wants and answers.
+        // The channel holds one stream request for wants and one for responses.
         let (sender, requests) = mpsc::channel(2);
         let mut linked = Arc::new(BitswapPeer::new(peer, without_id(address), is_inbound));
         let is_new = self.peers.send_if_modified(|peers| {
@@ -84,7 +84,8 @@ impl BitswapExchange {
 }
 
 impl PeerRegistration {
-    /// Reads a stream of the peer, or resets a stream too many. Answers to this node's wants may come on any number.
+    /// Reads an incoming stream of the peer, or resets it if the peer has too many. Responses to this node's wants may
+    /// use any number of streams.
     pub(crate) fn accept(&self, mut stream: Stream) {
         // Kubo keeps a stream of wants open to every peer.
         stream.ignore_for_keep_alive();
@@ -102,7 +103,7 @@ impl PeerRegistration {
 
 impl Drop for PeerRegistration {
     fn drop(&mut self) {
-        // Nobody waits for a peer to leave.
+        // Watchers aren't notified, because nothing waits for a peer to disconnect.
         self.exchange.peers.send_if_modified(|peers| {
             let mut connections = self.peer.connections.lock();
             connections.retain(|(id, _)| *id != self.id);

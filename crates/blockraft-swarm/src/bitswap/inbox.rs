@@ -1,4 +1,4 @@
-//! Reads the streams of peers, within bounds that no peer can move.
+//! Reads the streams of peers, within memory and time limits that no peer can exceed.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -21,10 +21,10 @@ use crate::counters::SwarmCounters;
 #[derive(Debug)]
 pub(crate) struct BitswapInbox {
     counters: Arc<SwarmCounters>,
-    /// The bytes of blocks, from reception to storage.
+    /// The memory budget for blocks, from their arrival until they are stored.
     pub(crate) blocks_budget: Arc<Semaphore>,
     pub(crate) receive_budget: Arc<ReceiveBudget>,
-    /// The bytes of long messages from peers of which this node wants nothing.
+    /// The memory budget for long messages from peers that this node wants nothing from.
     unknown_peers_budget: Arc<Semaphore>,
 }
 
@@ -36,7 +36,7 @@ impl BitswapInbox {
         Self { counters, blocks_budget, receive_budget, unknown_peers_budget: budget(UNKNOWN_PEERS_BUDGET_BYTES) }
     }
 
-    /// Takes the messages of a stream, until the end or the first fault.
+    /// Processes the messages of a stream, until its end or the first error.
     pub(crate) async fn read(&self, peer: &BitswapPeer, mut stream: impl AsyncRead + Unpin) {
         loop {
             match self.next(peer, &mut stream).await {
@@ -60,7 +60,7 @@ impl BitswapInbox {
         let is_unknown_peer = peer.wants.is_empty();
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
         let _reading = if is_unknown_peer {
-            // A wait would keep the stream's window in memory.
+            // Fails instead of waiting, because waiting would keep the stream's receive window in memory.
             reading.try_acquire_many(permits(length)).map_err(io::Error::other)?
         } else {
             reading.acquire_many(permits(length)).await.map_err(io::Error::other)?
@@ -146,13 +146,13 @@ pub(crate) const BLOCKS_BUDGET_BYTES: usize = 64 << 20;
 
 const UNKNOWN_PEERS_BUDGET_BYTES: usize = 16 << 20;
 
-/// A message up to this length is read within its peer's own room, which a whole ledger of wants fits into. The load of
-/// other peers holds wants up only behind the same peer's short blocks.
+/// A message up to this length is read within its peer's own budget, which is large enough for a full wantlist. So the
+/// load of other peers delays wants only if they are queued behind short blocks from the same peer.
 const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;
 
-/// For a message that is short, or from a peer of which this node wants nothing.
+/// The timeout for reading a message that is short, or from a peer that this node wants nothing from.
 const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Kubo keeps a stream of wants open, and opens another when needed.

@@ -1,7 +1,8 @@
-//! The memory for blocks on their way to peers. Slow readers have a room of their own, and so delay only each other.
+//! The memory for blocks that are being sent to peers. Fast and slow readers have separate budgets (lanes), so slow
+//! readers delay only each other.
 //!
-//! A reader is slow if it takes over a second to read a message. While their 64 MiB are full, one that takes another 10
-//! s is dropped.
+//! A reader is slow if it takes over a second to read a message. While the 64 MiB for slow readers are full, a reader
+//! that takes another 10 s is dropped.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -24,7 +25,7 @@ pub(crate) struct SendLanes {
     slow: Arc<Semaphore>,
 }
 
-/// A message's share of the peer's room, and of one lane.
+/// A message's share of the peer's send budget, and of one lane.
 pub(crate) struct SendPermit {
     _own: Option<OwnedSemaphorePermit>,
     lane: Option<OwnedSemaphorePermit>,
@@ -33,13 +34,14 @@ pub(crate) struct SendPermit {
 
 impl SendLanes {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        // Blocks of the usual sizes leave the odd byte free, so a full lane is only crowded when somebody waits.
+        // The size is odd so that blocks of the usual sizes always leave a byte free. A lane then has no permits only
+        // if a message is waiting for it.
         let lane_bytes = (budget.total() / 8).clamp(2 * MESSAGE_BYTES_MAX, LANE_BYTES_MAX) | 1;
         let lane = || Arc::new(Semaphore::new(lane_bytes));
         Self { budget, lane_bytes, quick: lane(), slow: lane() }
     }
 
-    /// Waits for room for the blocks of one message.
+    /// Waits until there is memory for the blocks of one message.
     pub(crate) async fn acquire(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
         if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
@@ -52,7 +54,7 @@ impl SendLanes {
         SendPermit { _own, lane, _reservation: self.budget.reserve(bytes as usize).await.park() }
     }
 
-    /// Runs `send`, unless that takes long while others wait for the room.
+    /// Runs `send`, but fails with `TimedOut` if it takes long while other messages wait for memory.
     pub(crate) async fn carry(
         &self,
         peer: &BitswapPeer,

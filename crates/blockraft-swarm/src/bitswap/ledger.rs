@@ -16,7 +16,8 @@ use tokio::time::{Instant, timeout_at};
 use crate::bitswap::burst::UnconfirmedBlocks;
 use crate::bitswap::message::Wantlist;
 
-/// Wants by the bytes of their CIDs. A want stays until its answer, so that a cancel is honoured to the last moment.
+/// A peer's wants, keyed by the bytes of their CIDs. A want stays until its response is sent, so that a cancel is
+/// honoured until the last moment.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     state: Mutex<LedgerState>,
@@ -32,14 +33,14 @@ struct LedgerState {
     burst: UnconfirmedBlocks,
 }
 
-/// When a want is due, and a number for the order.
+/// The time at which a want is due, and a sequence number that breaks ties.
 type QueuePosition = (Instant, u64);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Want {
     pub(crate) wants_block: bool,
     pub(crate) wants_absence: bool,
-    /// How often the block was looked for in vain.
+    /// How many lookups of the block have found nothing.
     misses: u32,
 }
 
@@ -89,18 +90,18 @@ impl Ledger {
         }
     }
 
-    /// Removes a want for the answer; `None` after a cancel.
+    /// Removes and returns a want in order to respond to it; `None` if it was cancelled.
     pub(crate) fn finish(&self, cid: &Bytes) -> Option<Want> {
         self.state.lock().remove(cid)
     }
 
-    /// Notes that the answer to a want is the block.
+    /// Records that the block was sent in response to a want.
     pub(crate) fn note_sent(&self, cid: Bytes) {
         self.state.lock().burst.note_sent(cid);
     }
 
-    /// Keeps the want of a block that wasn't sent, for further looks at growing distances. Helia sends a want only once,
-    /// and Kubo asks for a block only after HAVE.
+    /// Keeps the want for a block that wasn't sent, to check it again at growing intervals. Helia sends a want only
+    /// once, and Kubo asks for a block only after HAVE.
     pub(crate) fn defer(&self, cid: Bytes, want: Want) {
         let mut state = self.state.lock();
         if want.misses < MISSES_MAX && !state.wants.contains_key(&cid) {
@@ -133,7 +134,7 @@ impl LedgerState {
         Some(want)
     }
 
-    /// A deferred want gives way to a new want.
+    /// Drops a deferred want to make space for a new one.
     fn make_space(&mut self, now: Instant) {
         if self.wants.len() >= WANTS_MAX
             && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)
@@ -145,7 +146,7 @@ impl LedgerState {
 
 pub(crate) const WANTS_MAX: usize = 1_024;
 
-/// The looks end after about two minutes.
+/// With this many misses, the checks for a missing block stop after about two minutes.
 const MISSES_MAX: u32 = 7;
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

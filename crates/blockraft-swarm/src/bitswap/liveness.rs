@@ -1,4 +1,4 @@
-//! The signs of life of a sender. They count for all of its streams, since these share one link.
+//! Tracks whether a sender is alive. Activity on any of its streams counts for all, since they share one link.
 //!
 //! If the memory for incoming blocks is full and throughput is at most a quarter of its peak, the node disconnects
 //! peers that take over 10 s to send a message.
@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep_until};
 
 #[derive(Debug)]
 pub(crate) struct SenderLiveness {
-    /// When bytes last came.
+    /// When bytes last arrived.
     heard: Mutex<Instant>,
-    /// When a wanted block last came.
+    /// When a wanted block last arrived.
     pub(crate) delivered: Mutex<Instant>,
-    /// The messages with blocks that are arriving, or wait for room in this node.
+    /// The number of messages with blocks that are arriving, or waiting for memory in this node.
     pub(crate) arriving: AtomicUsize,
 }
 
@@ -36,12 +36,13 @@ impl SenderLiveness {
         ArrivalGuard(self)
     }
 
-    /// Whether messages are coming, behind which a ping may wait.
+    /// Whether messages are arriving or arrived recently, so that a ping may be queued behind them.
     pub(crate) fn is_beating(&self) -> bool {
         self.arriving.load(Ordering::Relaxed) > 0 || self.heard.lock().elapsed() < BEAT_TIME
     }
 
-    /// Reads until `buffer` is full or the stream ends, and returns the length. `count` learns of each part.
+    /// Reads until `buffer` is full or the stream ends, and returns the length. Calls `count` with the length of each
+    /// read.
     pub(crate) async fn fill(
         &self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -66,7 +67,7 @@ impl SenderLiveness {
         Ok(filled)
     }
 
-    /// Resolves when an answer is overdue. Other blocks may come first, so their bytes extend the time.
+    /// Resolves when a response is overdue. Other blocks may arrive first, so their bytes extend the deadline.
     pub(crate) async fn silence(&self, silence_timeout: Duration) {
         until(|begun| {
             if self.arriving.load(Ordering::Relaxed) > 0 {
@@ -92,13 +93,13 @@ async fn until(end: impl Fn(Instant) -> Instant) {
     }
 }
 
-/// Within a message.
+/// How long a sender may be silent in the middle of a message.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Of one stream, while others bring bytes.
+/// How long one stream may be silent while the sender's other streams deliver bytes.
 const STREAM_SILENCE_MAX: Duration = Duration::from_secs(300);
 
-/// For a sender of messages without blocks.
+/// The response timeout for a sender that keeps sending messages, but no wanted blocks.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(120);
 
 const BEAT_TIME: Duration = Duration::from_secs(45);

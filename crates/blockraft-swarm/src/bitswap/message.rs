@@ -59,13 +59,13 @@ pub(crate) struct BlockPresence {
 }
 
 impl BitswapMessage {
-    /// The message behind its length.
+    /// Encodes the message with its length prefix.
     pub(crate) fn frame(&self) -> Vec<u8> {
         self.encode_length_delimited_to_vec()
     }
 
-    /// Reads a message, and drops the items beyond [`ITEMS_MAX`] of a kind. The derived decoder would make tens of bytes
-    /// of every two.
+    /// Reads a message, and drops the items beyond [`ITEMS_MAX`] of a kind. The derived decoder would allocate tens of
+    /// bytes for an item of two bytes.
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
         let mut message = Self::default();
         fields(bytes, |tag, field| match (tag, field) {
@@ -134,7 +134,7 @@ fn push<T: prost::Message + Default>(items: &mut Vec<T>, bytes: Bytes) -> Option
     Some(())
 }
 
-/// The limit of the specification.
+/// The message size limit of the Bitswap specification.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
 /// The longest block that fits into a message with its prefix.

@@ -59,5 +59,6 @@ impl<'a> OutboundStream<'a> {
 
 const IDLE_TIME: Duration = Duration::from_secs(1);
 
-/// A slow reader seems to stand still, since Yamux reports progress only after half a window.
+/// How long a write may make no progress. A slow reader can look stalled, since Yamux reports progress only after half
+/// a window.
 const STALL_TIME: Duration = Duration::from_secs(60);

@@ -41,19 +41,19 @@ pub(crate) struct BitswapPeer {
     pub(crate) wants: OutgoingWants,
     pub(crate) ledger: Ledger,
     pub(crate) liveness: SenderLiveness,
-    /// Places for this node's questions about presence, which fetches that find nothing may fill.
+    /// Limits this node's concurrent want-have requests, of which fetches that find nothing may use all.
     pub(crate) presences: Semaphore,
-    /// Places for this node's wants of blocks.
+    /// Limits this node's concurrent want-block requests.
     pub(crate) blocks: Semaphore,
-    /// Places for the peer's streams while this node wants nothing.
+    /// Limits the peer's concurrent streams while this node wants nothing from it.
     pub(crate) streams: Arc<Semaphore>,
-    /// The bytes of long messages that are read from the peer at once.
+    /// Limits the bytes of long messages that are read from the peer at once.
     pub(crate) reading_long: Semaphore,
-    /// The same for short messages.
+    /// Limits the bytes of short messages that are read from the peer at once.
     pub(crate) reading_short: Semaphore,
 }
 
-/// Dropped if no stream can be opened.
+/// A request to open a stream. The sender is dropped if no stream can be opened.
 pub(crate) type StreamRequest = oneshot::Sender<Stream>;
 
 impl BitswapPeer {
@@ -101,7 +101,8 @@ impl BitswapPeer {
         if is_busy || self.is_chosen.load(Ordering::Relaxed) { Duration::ZERO } else { self.served.lock().elapsed() }
     }
 
-    /// Whether a failed ping shows that `connection` is dead. On a thin link, the ping only waits behind blocks.
+    /// Whether a failed ping shows that `connection` is dead. On a slow link, the ping may just be queued behind
+    /// blocks.
     pub(crate) fn has_lost(&self, connection: ConnectionId, failure: &ping::Failure) -> bool {
         let is_late = match failure {
             ping::Failure::Timeout => true,
@@ -116,7 +117,7 @@ impl BitswapPeer {
         is_late && !(is_newest && is_busy)
     }
 
-    /// Whether the connections stay without a stream.
+    /// Whether the peer's connections stay open even without a stream.
     pub(crate) fn is_kept(&self) -> bool {
         let is_recent = self.used.lock().is_some_and(|used| used.elapsed() < KEPT_AFTER_USE);
         self.is_inbound || is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
@@ -131,7 +132,7 @@ impl BitswapPeer {
     }
 }
 
-/// Together well below the 1,024 wants that Kubo keeps for a peer.
+/// Together with `BLOCKS_MAX`, this is well below the 1,024 wants that Kubo keeps for a peer.
 const PRESENCES_MAX: usize = 256;
 
 const BLOCKS_MAX: usize = 128;
@@ -139,10 +140,10 @@ const BLOCKS_MAX: usize = 128;
 /// Helia sends 50 wants at once, each on a separate stream.
 const STREAMS_MAX: usize = 128;
 
-/// Longer than the pause between two questions of a fetch.
+/// How long a connection stays open after its last use. It is longer than the pause between two requests of a fetch.
 const KEPT_AFTER_USE: Duration = Duration::from_secs(60);
 
-/// How long a sent block may stay in the buffers of a thin link.
+/// How long a sent block may stay in the buffers of a slow link.
 const DRAIN_TIME: Duration = Duration::from_secs(60);
 
 const READING_LONG_BYTES_MAX: usize = 8 << 20;

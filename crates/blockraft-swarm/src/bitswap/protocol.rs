@@ -1,4 +1,4 @@
-//! Bitswap's place in libp2p: a handler that hands every stream over to the exchange.
+//! Connects Bitswap to libp2p, with a connection handler that passes every stream to the exchange.
 
 use core::convert::Infallible;
 use core::task::{Context, Poll};
@@ -97,5 +97,5 @@ impl ConnectionHandler for BitswapHandler {
 
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/ipfs/bitswap/1.2.0");
 
-/// On a thin link, the first bytes of a stream wait behind blocks.
+/// The timeout for opening a stream. On a slow link, its first bytes are queued behind blocks.
 const OPENING_TIME_MAX: Duration = Duration::from_secs(60);

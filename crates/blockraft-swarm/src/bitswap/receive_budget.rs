@@ -1,7 +1,8 @@
 //! The memory for blocks that are arriving.
 //!
-//! A message takes memory as its bytes come, so a slow or silent sender holds little. Once that memory is used up, a
-//! message waits for its whole length in the room for blocks. Thus some messages can always be finished.
+//! A message takes memory from the budget for partial messages as its bytes arrive, so a slow or silent sender holds
+//! little. Once that budget is used up, a message waits until its whole length fits in the budget for blocks. Thus some
+//! messages can always be finished.
 
 use core::time::Duration;
 use std::io;
@@ -22,7 +23,7 @@ pub(crate) struct ReceiveBudget {
     meter: Mutex<ThroughputMeter>,
 }
 
-/// The bytes from all senders, by periods.
+/// Counts the bytes received from all senders in each period.
 #[derive(Debug)]
 struct ThroughputMeter {
     begun: Instant,
@@ -37,9 +38,11 @@ impl ReceiveBudget {
         Self { blocks_budget, parts_budget: Semaphore::new(PARTS_BUDGET_BYTES), meter }
     }
 
-    /// Reads to the end, or `length_max` bytes, which must fit into the room for blocks. Returns them with their room.
+    /// Reads to the end of the stream, or `length_max` bytes, which must fit in the budget for blocks. Returns the
+    /// bytes with their permit.
     ///
-    /// Fails with `TimedOut` if the sender is silent, and with `ResourceBusy` if others wait for it.
+    /// Fails with `TimedOut` if the sender is silent, and with `ResourceBusy` if it is so slow that other messages wait
+    /// for its memory.
     pub(crate) async fn read(
         &self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -79,12 +82,12 @@ impl ReceiveBudget {
         }
     }
 
-    /// Waits for a part of the room for blocks.
+    /// Waits for `length` bytes of the budget for blocks.
     pub(crate) async fn reserve(&self, length: usize) -> io::Result<OwnedSemaphorePermit> {
         Arc::clone(&self.blocks_budget).acquire_many_owned(permits(length)).await.map_err(io::Error::other)
     }
 
-    /// Resolves when others wait for room, although this node's link could carry much more.
+    /// Resolves when other messages wait for memory, although this node's link could carry much more.
     async fn outstayed(&self) {
         loop {
             crowded(&self.blocks_budget).await;

@@ -14,7 +14,7 @@ use crate::bitswap::wants::{ReceivedBlock, WantReply, WantType};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FetchFailure {
     Absent,
-    /// The source is of no use for now.
+    /// The source failed, and can't be used for now.
     Failed(String),
 }
 
@@ -78,7 +78,7 @@ pub(crate) const CLOSED: &str = "closed the connection";
 
 const PRESENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// On a thin link the first frame takes long. Other suppliers are asked much earlier.
+/// The timeout is long, because the first frame takes long on a slow link. Other suppliers are asked much earlier.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 const ENTRIES_MAX: usize = 256;

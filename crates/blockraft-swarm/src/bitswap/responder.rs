@@ -1,4 +1,4 @@
-//! Answers the wants of one peer. Each peer has a separate task.
+//! Responds to the wants of one peer. Each peer has a separate task.
 
 use core::sync::atomic::Ordering;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl WantResponder {
         Self { share, counters, lanes }
     }
 
-    /// Reads the blocks of the next messages side by side while a message is sent.
+    /// Reads the blocks of the next messages concurrently while a message is sent.
     pub(crate) async fn serve(&self, peer: &Arc<BitswapPeer>) {
         let (ready, mut outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let reading = async {
@@ -174,7 +174,7 @@ impl PlannedMessage {
     }
 }
 
-/// A block that can't be read gets no answer for now, since DONT_HAVE would be false.
+/// A block that can't be read gets no response for now, since DONT_HAVE would be false.
 fn unread(peer: &BitswapPeer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
     peer.ledger.defer(cid, want);
@@ -187,5 +187,5 @@ const MESSAGES_AHEAD: usize = 8;
 
 const RESPONSES_MAX: usize = 256;
 
-/// A block up to this length is sent in place of HAVE.
+/// A block up to this length is sent instead of HAVE.
 const SMALL_BYTES_MAX: usize = 1_024;

@@ -5,7 +5,8 @@ use core::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-/// Resolves when a message has been on its way for a while, and others wait for `budget`. A waiter takes all free permits.
+/// Resolves when a message has been in transit for a while, and others wait for `budget`. A waiter takes all free
+/// permits, so none being free shows that somebody waits.
 pub(crate) async fn crowded(budget: &Semaphore) {
     sleep(CROWDED_TIME_MAX).await;
     while budget.available_permits() > 0 {

@@ -22,7 +22,8 @@ pub(crate) struct OutgoingWants {
 #[derive(Debug, Default)]
 struct WantsState {
     waiters: HashMap<Multihash, Vec<WantWaiter>>,
-    /// The blocks whose want or cancel is yet to be sent, in order. The waiters at that moment decide between the two.
+    /// The blocks whose want or cancel is yet to be sent, in order. A want is sent if the block has waiters at that
+    /// moment, and otherwise a cancel.
     unsent: Vec<Cid>,
     /// Whether the peer may have lost the wants that were sent.
     is_lost: bool,
@@ -49,7 +50,7 @@ pub(crate) enum WantType {
 
 #[derive(Clone, Debug)]
 pub(crate) enum WantReply {
-    /// Also the answer to a question for presence, if the block is small.
+    /// The block itself. A peer also sends this in response to a want-have if the block is small.
     Block(ReceivedBlock),
     Have,
     DontHave,
@@ -99,7 +100,7 @@ impl OutgoingWants {
         is_wanted
     }
 
-    /// Takes a HAVE or a DONT_HAVE.
+    /// Handles a HAVE or a DONT_HAVE from the peer.
     pub(crate) fn tell(&self, cid: &Cid, is_absent: bool) {
         let mut state = self.state.lock();
         let Some((name, waiters)) = cid.multihash().and_then(|name| state.waiters.remove_entry(name)) else { return };
@@ -116,7 +117,7 @@ impl OutgoingWants {
         }
     }
 
-    /// Sends all wants again, since they or their answers may have gone with a broken connection.
+    /// Sends all wants again, since they or their responses may have been lost with a broken connection.
     pub(crate) fn repeat(&self) {
         self.state.lock().is_lost = true;
         self.changed.notify_one();
@@ -152,8 +153,8 @@ impl OutgoingWants {
 }
 
 impl WantTicket<'_> {
-    /// Sends the want again when the peer has answered much later ones. Kubo forgets a want whose answer it couldn't send,
-    /// and a peer that serves other fetches is never silent.
+    /// Sends the want again when the peer has responded to much later ones. Kubo forgets a want whose response it
+    /// couldn't send, and a peer that serves other fetches never hits the silence timeout.
     pub(crate) async fn remind(&self) -> Infallible {
         loop {
             sleep(REMINDER_PERIOD).await;

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::dht::lookup::ClosestPeers;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, by_distance, point_of};
 
-/// The key space is cut into cells with far fewer peers than a look-up finds.
+/// The explored parts of the key space, which is divided into cells. A cell has far fewer peers than a look-up finds.
 pub(crate) struct KeyspaceMap {
     /// The first points of cells, sorted.
     unexplored: Vec<KeyspacePoint>,
@@ -21,14 +21,14 @@ pub(crate) struct KeyspaceMap {
     begun: Instant,
 }
 
-/// A peer's standing only moves down this list, so a sweep ends.
+/// The status of a peer. It only ever changes to a later variant, which guarantees that a sweep terminates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PeerStatus {
-    /// Late or failed in a look-up.
+    /// The peer was late or failed in a lookup.
     Unheard,
-    /// The only standing that counts as a replica.
+    /// The peer responded. Only such peers count as replicas.
     Live,
-    /// Late in taking records, or failed.
+    /// The peer was late in accepting records, or failed to.
     Lagging,
 }
 
@@ -44,7 +44,8 @@ impl Default for KeyspaceMap {
 }
 
 impl KeyspaceMap {
-    /// Whether another sweep may start from this atlas. In a small DHT, every new server matters, and one lookup finds it.
+    /// Whether another sweep may start from this map. In a small DHT, every new server matters, and one lookup finds
+    /// it.
     pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
         self.begun.elapsed() < REUSE_TIME_MAX && table_peers > 2 * REPLICAS
     }
@@ -60,13 +61,14 @@ impl KeyspaceMap {
         if let Err(index) = self.points.binary_search(&contact.point) {
             self.points.insert(index, contact.point);
         }
-        // The addresses of a peer that wasn't heard may have been false.
+        // Replaces the contact too, because the addresses of a peer that didn't respond may have been wrong.
         if self.peers.get(&contact.point).is_none_or(|(_, known)| *known <= status) {
             self.peers.insert(contact.point, (contact, status));
         }
     }
 
-    /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
+    /// The closest live peers of a key, and any other peers that are as close. Fails with an unexplored cell that may
+    /// hide a closer peer.
     pub(crate) fn holders(&self, key: KeyspacePoint) -> Result<Vec<&(DhtContact, PeerStatus)>, KeyspaceGap> {
         let mut holders = Vec::new();
         let mut live = 0;
@@ -85,7 +87,7 @@ impl KeyspaceMap {
         }
     }
 
-    /// Where the look-up of a gap can begin.
+    /// The known peers closest to a gap, at which its lookup can begin.
     pub(crate) fn hints(&self, gap: KeyspaceGap) -> Vec<DhtContact> {
         self.around(gap.0).take(REPLICAS).map(|(contact, _)| contact.clone()).collect()
     }
@@ -96,7 +98,8 @@ impl KeyspaceMap {
 }
 
 impl KeyspaceGap {
-    /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
+    /// Finds a key whose hash lies in the cell, by brute force, since peers hash the key of a request. The key has the
+    /// form of a peer id, which some peers require.
     pub(crate) fn key(self) -> Vec<u8> {
         let mut key = [&[0x12, 32][..], &[0; 32]].concat();
         let (last, by_cell) = &mut *KEY_ATTEMPTS.lock();
@@ -114,7 +117,8 @@ impl KeyspaceGap {
     }
 }
 
-/// The last trial, and the first that fell into each cell, or zero. A cell takes thousands of trials, so none is repeated.
+/// The last counter value tried, and for each cell the first value that hashed into it, or zero. Finding a cell's key
+/// takes thousands of attempts, so none is repeated.
 static KEY_ATTEMPTS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
 
 const REUSE_TIME_MAX: Duration = Duration::from_secs(600);

@@ -1,4 +1,4 @@
-//! The decisions of a look-up: whom to ask next, and for whom to wait.
+//! The logic of a DHT lookup: which peer to ask next, and which peers to wait for.
 //!
 //! - A lookup waits for a peer three times the median response time, and at least 1 s (3 s while most responses are
 //!   missing). For the next 10 minutes, an unresponsive peer is queried but not waited for, until it responds within 1
@@ -16,12 +16,13 @@ use tokio::time::Instant;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS};
 use crate::dht::table::RoutingTable;
 
-/// A peer with a mark in the table is asked like any other, so a wrong mark ends with its next answer.
+/// One lookup. A peer that the routing table marks as late is still asked, so a wrong mark is removed by its next
+/// timely response.
 pub(crate) struct DhtLookup {
     target: KeyspacePoint,
-    /// By their distance from the target.
+    /// The known peers, keyed by their distance from the target.
     candidates: BTreeMap<u64, LookupCandidate>,
-    /// How long the answers took, sorted.
+    /// The response times so far, sorted.
     times: Vec<Duration>,
     requests: usize,
     end: Instant,
@@ -29,20 +30,20 @@ pub(crate) struct DhtLookup {
 
 struct LookupCandidate {
     contact: DhtContact,
-    /// The only peer that has named this one.
+    /// The peer that returned this candidate, if only one did.
     witness: Option<PeerId>,
     /// When the last request began; `None` while an address is untried.
     asked: Option<Instant>,
-    /// Requests without a result.
+    /// The number of requests to this peer that are in flight.
     open: usize,
-    /// How often answers have brought further addresses.
+    /// How many times responses have added addresses for this peer.
     corrections: usize,
     has_responded: bool,
 }
 
 pub(crate) enum LookupAction {
     Ask(DhtContact),
-    /// Until a result comes, or until this moment.
+    /// Wait until a result arrives, or until this deadline.
     Wait(Instant),
     End,
 }
@@ -50,13 +51,13 @@ pub(crate) enum LookupAction {
 /// The peers around a target.
 pub(crate) struct ClosestPeers {
     pub(crate) target: KeyspacePoint,
-    /// The closest peers that have answered.
+    /// The closest peers that have responded.
     pub(crate) live: Vec<DhtContact>,
-    /// Peers among those that may yet answer, and then those that failed.
+    /// The peers in the same range that may still respond, followed by those that failed.
     pub(crate) late: Vec<DhtContact>,
-    /// Every peer up to this distance was named.
+    /// The lookup has found every peer up to this distance.
     pub(crate) radius: u64,
-    /// Most of the closest peers haven't answered, so an outage may have cut the lookup short.
+    /// Most of the closest peers haven't responded, so an outage may have cut the lookup short.
     pub(crate) is_doubtful: bool,
 }
 
@@ -74,7 +75,7 @@ impl DhtLookup {
         let response_timeout = self.response_timeout(table);
         let (mut counted, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
         for peer in self.candidates.values_mut() {
-            // Before the first answer, every known peer is a hope.
+            // Until the first response, every known peer is worth asking.
             if self.end <= now || (counted >= REPLICAS && response_timeout.is_some()) {
                 break;
             }
@@ -102,7 +103,7 @@ impl DhtLookup {
         }
     }
 
-    /// Takes the peers that an answer names, or a failure.
+    /// Adds the peers from a response, or with `None`, records that the request failed.
     pub(crate) fn take(&mut self, from: KeyspacePoint, closer: Option<&[DhtContact]>) {
         let Some(peer) = self.candidates.get_mut(&(from ^ self.target)) else { return };
         peer.open -= 1;
@@ -114,7 +115,8 @@ impl DhtLookup {
         closer.iter().for_each(|contact| self.add(contact.clone(), witness));
     }
 
-    /// Marks the peers that were in the way. Without any answer the fault is probably this node's, and all marks end.
+    /// Marks the late and misleading peers in the routing table, and returns the result. If no peer responded, the
+    /// problem is probably this node's link, so all marks are cleared.
     pub(crate) fn finish(self, table: &mut RoutingTable) -> Option<ClosestPeers> {
         let Some(response_timeout) = self.response_timeout(table) else {
             (table.late, table.misleading) = Default::default();
@@ -125,7 +127,7 @@ impl DhtLookup {
         let is_real =
             |peer: &LookupCandidate| peer.has_responded || peer.witness.is_none_or(|id| !misleading.contains(&id));
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
-        // Dead peers count, since they take places in the answers.
+        // Dead peers count, since they take up entries in the responses.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
         let mut live = Vec::new();
         let mut late = Vec::new();
@@ -151,7 +153,7 @@ impl DhtLookup {
         Some(ClosestPeers { target: self.target, live, late, radius, is_doubtful })
     }
 
-    /// A peer is asked again at new addresses, so that an old or false address hides nobody.
+    /// Adds a candidate. A known peer is asked again at new addresses, so that a stale or false address can't hide it.
     fn add(&mut self, DhtContact { id, point, mut addresses }: DhtContact, witness: Option<PeerId>) {
         let contact = DhtContact { id, point, addresses: Vec::new() };
         let new = LookupCandidate { contact, witness, asked: None, open: 0, corrections: 0, has_responded: false };
@@ -165,7 +167,8 @@ impl DhtLookup {
         }
     }
 
-    /// How long a peer is awaited; `None` before the first answer. A quick minority doesn't set the pace.
+    /// How long to wait for a peer; `None` before the first response. The timeout is longer while only a fast minority
+    /// has responded.
     fn response_timeout(&self, table: &RoutingTable) -> Option<Duration> {
         let median = *self.times.get(self.times.len() / 2)?;
         let open = self.candidates.values().filter(|peer| peer.open > 0 && !peer.has_responded);
@@ -173,7 +176,8 @@ impl DhtLookup {
         Some((3 * median).max(if is_minority { 3 * RESPONSE_TIMEOUT_MIN } else { RESPONSE_TIMEOUT_MIN }))
     }
 
-    /// The only witnesses of many peers that haven't answered, unless that holds for most who answered.
+    /// The peers that were the only source of many unresponsive peers. Empty if that is true of most peers that
+    /// responded.
     fn misleading(&self) -> HashSet<PeerId> {
         let mut counts = HashMap::<PeerId, usize>::new();
         let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_responded);
@@ -197,12 +201,12 @@ impl LookupCandidate {
 
 pub(crate) const RESPONSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// Requests to the closest peers that are younger than [`REQUEST_STAGGER`].
+/// The most requests to the closest peers that were sent within the last [`REQUEST_STAGGER`].
 const SIDE_BY_SIDE_MAX: usize = 10;
 
 const REQUEST_STAGGER: Duration = Duration::from_millis(300);
 
-/// More than the table has peers.
+/// The most requests in one lookup, which is more than the routing table has peers.
 const REQUESTS_MAX: usize = 640;
 
 const TIME_MAX: Duration = Duration::from_secs(30);

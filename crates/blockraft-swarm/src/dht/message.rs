@@ -108,7 +108,7 @@ impl DhtResponse {
             (has_no_address, !provider.is_dialable(&DialFilter::default()))
         });
         let providers = all.iter().take(REPLICAS + 1).cloned().collect();
-        // Kubo names a sought peer beside the closest ones.
+        // Kubo returns the requested peer in addition to the closest ones.
         let closer = message.closer.iter().filter_map(PeerEntry::contact).take(REPLICAS + 1).collect();
         Some(Self { kind: message.kind, value: message.record.map(|record| record.value), closer, providers })
     }

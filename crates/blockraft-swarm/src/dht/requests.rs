@@ -16,7 +16,7 @@ use crate::dht::streams::OpenedStream;
 use crate::host::{DialPurpose, SwarmHost};
 
 impl SwarmHost {
-    /// Sends a request to ever closer peers, and shows each answer to `see`. `None` if nobody has answered.
+    /// Sends a request to ever closer peers, and passes each response to `see`. Returns `None` if no peer responded.
     pub(crate) async fn look_up(
         &self,
         request: DhtMessage,
@@ -34,7 +34,7 @@ impl SwarmHost {
                     continue;
                 }
                 LookupAction::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
-                // If this node was held up, overdue answers are here already.
+                // If this node was delayed, responses that look overdue may have arrived already.
                 LookupAction::End => match open.next().now_or_never().flatten() {
                     None => break,
                     result => result,
@@ -53,7 +53,7 @@ impl SwarmHost {
         let begun = Instant::now();
         let asking = async { exchange(&mut self.open(&contact).await?.0, &request.framed(), request.kind).await };
         let response = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
-        // Only a dial proves an address.
+        // Only a successful outgoing dial proves that an address works.
         if let Some(dialled) = self.exchange.peer(contact.id).filter(|peer| !peer.is_inbound) {
             let proven = without_id(&dialled.address);
             contact.addresses.retain(|address| *address != proven);
@@ -78,7 +78,8 @@ impl SwarmHost {
         streams.open(contact.id).await
     }
 
-    /// The successes of requests to several peers. Once half have succeeded, the others get as long again.
+    /// Collects the successful results of requests to several peers. Once half have succeeded, the others get the same
+    /// time again.
     pub(crate) async fn gather<T: Send + 'static>(
         &self,
         mut open: FuturesUnordered<impl Future<Output = Option<T>> + Send + 'static>,
@@ -96,7 +97,7 @@ impl SwarmHost {
         successes
     }
 
-    /// Lets requests for which nobody waits run to their end, if there is room.
+    /// Lets requests that nobody waits for finish in the background, if there are enough permits.
     pub(crate) fn leave_running(&self, open: FuturesUnordered<impl Future<Output: Send> + Send + 'static>) {
         if let Ok(permits) = Arc::clone(&self.unawaited).try_acquire_many_owned(open.len() as u32) {
             self.tasks.spawn(open.fold(permits, |mut permits, _| {
@@ -107,7 +108,7 @@ impl SwarmHost {
     }
 }
 
-/// Writes framed messages, and reads up to the answer of this kind.
+/// Writes framed messages, and reads until a response of this `kind` arrives.
 pub(crate) async fn exchange(stream: &mut Stream, messages: &[u8], kind: i32) -> Option<DhtResponse> {
     stream.write_all(messages).await.ok()?;
     stream.flush().await.ok()?;

@@ -24,7 +24,7 @@ impl DhtContact {
     }
 }
 
-/// Sorted points in the order of their distance from `target`.
+/// Iterates over the `sorted` points by increasing distance from `target`.
 pub(crate) fn by_distance(sorted: &[KeyspacePoint], target: KeyspacePoint) -> impl Iterator<Item = KeyspacePoint> {
     let mut farther = vec![sorted];
     core::iter::from_fn(move || {
@@ -39,5 +39,5 @@ pub(crate) fn by_distance(sorted: &[KeyspacePoint], target: KeyspacePoint) -> im
     })
 }
 
-/// The peers that keep a record, and that an answer names.
+/// The number of peers that store a record, and that a response lists.
 pub(crate) const REPLICAS: usize = 20;

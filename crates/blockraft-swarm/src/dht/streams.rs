@@ -1,4 +1,4 @@
-//! The DHT's place in libp2p: a handler that opens streams on request, and accepts none.
+//! Connects the DHT to libp2p, with a connection handler that opens streams on request, and accepts none.
 
 use core::convert::Infallible;
 use core::task::{Context, Poll};
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 pub(crate) struct DhtStreams {
     protocol: StreamProtocol,
     connections: Arc<Mutex<HashMap<PeerId, Vec<DhtConnection>>>>,
-    /// Places for connections that stay open without a stream.
+    /// Limits the number of connections that stay open without a stream.
     kept: Arc<Semaphore>,
 }
 
@@ -37,11 +37,11 @@ pub(crate) struct DhtHandler {
     streams: DhtStreams,
     peer: PeerId,
     requests: mpsc::Receiver<OpenStreamRequest>,
-    /// A place among the kept connections, and when the last stream was opened.
+    /// The permit for keeping this connection open, and when the last stream was opened.
     kept: Option<(OwnedSemaphorePermit, Instant)>,
 }
 
-/// A stream, and its place in the connection.
+/// A stream, and its permit from the connection's stream limit.
 pub(crate) type OpenedStream = (Stream, OwnedSemaphorePermit);
 
 type OpenStreamRequest = (oneshot::Sender<OpenedStream>, OwnedSemaphorePermit);
@@ -126,7 +126,7 @@ impl ConnectionHandler for DhtHandler {
         self.kept.is_some()
     }
 
-    /// Pings cause a call every few seconds.
+    /// Needs no timer to release an idle connection, because pings cause a poll every few seconds.
     fn poll(
         &mut self,
         context: &mut Context<'_>,
@@ -163,7 +163,7 @@ impl Drop for DhtHandler {
     }
 }
 
-/// Servers of rust-libp2p take 32.
+/// The most concurrent streams per connection. rust-libp2p servers accept 32.
 const STREAMS_MAX: usize = 28;
 
 const KEPT_MAX: usize = 256;

@@ -1,4 +1,4 @@
-//! The announcement of many keys, in their order in the key space. A look-up serves all keys of its region.
+//! A sweep announces many keys in key space order, so that one lookup serves all keys of a region.
 //!
 //! Each key goes to the 20 closest peers that respond. A sweep waits for a slow peer twice as long as half of the peers
 //! took, and at least 1 s longer. Then it also sends the keys to the next closest peer. If most peers near a key don't
@@ -27,7 +27,7 @@ use crate::host::SwarmHost;
 pub(crate) struct ProvideSweep {
     host: SwarmHost,
     provider: PeerEntry,
-    /// Other sweeps change it at any time.
+    /// Shared with other sweeps, which may change it at any time.
     keyspace: Arc<Mutex<KeyspaceMap>>,
 }
 
@@ -46,12 +46,12 @@ impl ProvideSweep {
         Self { provider: PeerEntry::new(host.id, addresses), host, keyspace }
     }
 
-    /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
-    /// and returns the others.
+    /// Announces this node as the provider of each key to the key's closest live peers. Passes keys to `count` as they
+    /// are announced, and returns the keys that couldn't be announced.
     pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<KeyspacePoint>)) -> HashSet<Multihash> {
         let mut keys: Vec<SweepKey> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
         keys.sort_unstable();
-        // The first region of a small DHT serves all lanes.
+        // The first lookup runs alone, because in a small DHT it serves all lanes.
         let Some((first, _)) = keys.first() else { return HashSet::new() };
         if self.explore(*first).await.is_none() {
             return names.into_iter().collect();
@@ -60,7 +60,7 @@ impl ProvideSweep {
         join_all(lanes).await.into_iter().flatten().map(|(_, name)| *name).collect()
     }
 
-    /// Returns the keys that are left when no peer answers any more.
+    /// Announces one part of the keys. Returns the keys that are left if peers stop responding.
     async fn lane<'a>(&self, mut keys: &'a [SweepKey], count: &impl Fn(Vec<KeyspacePoint>)) -> &'a [SweepKey] {
         while let Some((first, _)) = keys.first()
             && self.explore(*first).await.is_some()
@@ -76,7 +76,7 @@ impl ProvideSweep {
         keys
     }
 
-    /// Closes the gaps around a key.
+    /// Runs lookups until no unexplored cell is left around a key.
     async fn explore(&self, key: KeyspacePoint) -> Option<()> {
         loop {
             let Some(gap) = self.keyspace.lock().holders(key).err() else { return Some(()) };
@@ -140,7 +140,8 @@ impl ProvideSweep {
         }
     }
 
-    /// What the holders of the keys lack, by holder. `sent` has pairs of a holder and a key's index.
+    /// The records that haven't been sent to the keys' closest peers yet, grouped by peer. `sent` holds the pairs of a
+    /// peer and a key's index that were already sent.
     async fn batches(
         &self,
         keys: &[SweepKey],
@@ -176,7 +177,8 @@ impl ProvideBatch {
         receipt
     }
 
-    /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
+    /// Sends the records. They get no response, but a peer reads a stream in order, so the response to a request sent
+    /// after them acknowledges them.
     async fn send(&self, host: &SwarmHost) -> Option<KeyspacePoint> {
         let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
         let mut records = self.records.iter();
@@ -193,7 +195,7 @@ impl ProvideBatch {
     }
 }
 
-/// Parts of the key space that are announced side by side.
+/// The number of key space ranges that are announced concurrently.
 const LANES: usize = 8;
 
 /// An outage can spoil one lookup when it begins, and one when it ends.
@@ -201,7 +203,7 @@ const REPEATED_LOOKUPS_MAX: usize = 2;
 
 const REGION_KEYS_MAX: usize = 1_024;
 
-/// Records between two receipts. Their number follows the speed of the link.
+/// The initial number of records between two acknowledgements. The number then adapts to the speed of the link.
 const FIRST_BURST: usize = 32;
 
 const BURST_MAX: usize = 512;

@@ -1,4 +1,4 @@
-//! The peers at which look-ups begin, and the peers for which none waits.
+//! The routing table: the peers at which lookups begin, and the peers that lookups don't wait for.
 
 use core::time::Duration;
 use std::collections::{HashMap, VecDeque};
@@ -9,18 +9,18 @@ use tokio::time::Instant;
 use crate::address::PeerAddress;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, point_of};
 
-/// A peer leaves only to make room for one that has answered. So a failure of this node's link costs no peer.
+/// A peer is removed only to make space for one that has responded. So a failure of this node's link removes no peer.
 #[derive(Debug)]
 pub(crate) struct RoutingTable {
     pub(crate) id: PeerId,
     point: KeyspacePoint,
     /// Configured and remembered peers.
     seeds: VecDeque<PeerAddress>,
-    /// By the number of leading bits that they share with this node.
+    /// The peers, grouped by the number of leading bits that they share with this node.
     buckets: [Vec<RoutingEntry>; BUCKETS],
-    /// Peers that kept a look-up waiting while others answered.
+    /// Peers that kept a look-up waiting while others responded.
     pub(crate) late: ExpiringPeerSet,
-    /// Peers that named many peers which don't answer and which nobody else knows.
+    /// Peers that returned many unresponsive peers which no other peer knows.
     pub(crate) misleading: ExpiringPeerSet,
 }
 
@@ -52,7 +52,7 @@ impl RoutingTable {
         self.buckets.iter().flatten().map(|entry| entry.contact.clone()).chain(seeds)
     }
 
-    /// The peers that answered their last request.
+    /// The peers that responded to their last request.
     pub(crate) fn responsive(&self) -> impl Iterator<Item = &DhtContact> {
         self.buckets.iter().flatten().filter(|entry| !entry.has_failed).map(|entry| &entry.contact)
     }
@@ -91,7 +91,7 @@ impl ExpiringPeerSet {
         self.0.get(&peer).is_some_and(|since| since.elapsed() < MARK_TIME)
     }
 
-    /// Doesn't prolong a mark, so that each peer gets a new chance.
+    /// Doesn't extend the time of a peer that is already in the set, so that every peer is eventually retried.
     pub(crate) fn insert(&mut self, peer: PeerId) {
         if self.0.len() >= MARKS_MAX {
             self.0.clear();

@@ -23,7 +23,7 @@ pub(crate) struct NameBinding {
     pub(crate) offset: u64,
     pub(crate) lifetime_seconds: u32,
     pub(crate) ttl_seconds: u32,
-    /// Whether the key is a member's `self`, which the other members are meant to lack.
+    /// Whether the key is a member's `self` key, which the other members aren't expected to have.
     pub(crate) is_of_member: bool,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct IndexedBinding {
     index: u64,
 }
 
-/// What a name says now.
+/// The current value of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CurrentNameValue {
     pub(crate) value: String,
@@ -109,7 +109,7 @@ impl NameBinding {
         Duration::from_secs(self.lifetime_seconds.into())
     }
 
-    /// No cache outlasts a record.
+    /// The TTL for caches, which never exceeds the record's lifetime.
     pub(crate) fn ttl(&self) -> Duration {
         Duration::from_secs(self.ttl_seconds.min(self.lifetime_seconds).into())
     }
@@ -143,7 +143,7 @@ fn label(name: PeerId) -> Label {
 
 const PREFIX: &str = Reserved::IpnsName.prefix();
 
-/// The numbers of a binding take the rest of a record.
+/// The longest name of a bound reference. The binding's numeric fields take the rest of the catalog record.
 pub(crate) const REFERENCE_BYTES_MAX: usize = 100;
 
 const PAGE: usize = 1_000;

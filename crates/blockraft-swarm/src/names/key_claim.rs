@@ -1,9 +1,9 @@
-//! Gives a name to one key only, through the reference `blockraft/key/claim`.
+//! Ensures that a name belongs to only one key, through the reference `blockraft/key/claim`.
 //!
 //! A compare-and-swap covers one reference, but a name must be unique among all [`KeyRecord`]s. So a member reads the
-//! last claim, checks that no live record has the name, and replaces that claim with its own. This fails if any name was
-//! claimed in between. Whoever reads a claim first copies it into the key's record, so a member that crashes after its
-//! claim blocks nobody.
+//! last claim, checks that no live record has the name, and replaces that claim with its own. This fails if any name
+//! was claimed in between. Any member that reads a claim first copies it into the key's record, so a member that
+//! crashes after its claim blocks nobody.
 
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
 use blockraft_node::swarm::SwarmError;

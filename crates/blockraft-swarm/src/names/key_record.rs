@@ -1,4 +1,4 @@
-//! What the catalog knows about a key: the reference `blockraft/key/PEER_ID`, which holds nothing secret.
+//! The catalog's record of a key: the reference `blockraft/key/PEER_ID`, which holds nothing secret.
 
 use std::collections::BTreeMap;
 

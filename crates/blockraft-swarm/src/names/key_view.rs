@@ -105,7 +105,8 @@ impl KeyView {
     }
 }
 
-/// The name of a key at a member where another key has its name: the name, and the end of the IPNS name.
+/// The name under which a member stores a key if another key has its name there: the name plus the end of the IPNS
+/// name.
 pub(crate) fn second_name(name: &str, id: PeerId) -> String {
     let id = ipns_name(id);
     let stem: String = name.char_indices().take_while(|(at, _)| *at < STEM_BYTES).map(|(_, letter)| letter).collect();
@@ -117,7 +118,8 @@ pub(crate) fn interim_name(id: PeerId) -> String {
     second_name("unnamed", id)
 }
 
-/// With a last letter of four bytes and the suffix, the name still has at most 64 bytes.
+/// The length to which a name is cut before the suffix is added. With a last letter of four bytes and the suffix, the
+/// name still has at most 64 bytes.
 const STEM_BYTES: usize = 50;
 
 const SUFFIX_BYTES: usize = 8;

@@ -36,7 +36,7 @@ pub(crate) struct KeyStore {
 type FileStamp = (u64, u64, i64, i64);
 
 impl KeyStore {
-    /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
+    /// Opens the key directory, and returns the key of the node's peer id, which is generated at the first start.
     pub(crate) fn open(swarm_dir: &Path) -> Result<(Self, Keypair), SwarmError> {
         let keys = Self {
             dir: swarm_dir.join("keys"),
@@ -81,7 +81,7 @@ impl KeyStore {
 
     /// The ids of [`all`](Self::all) keys.
     pub(crate) fn ids(&self) -> Result<BTreeMap<String, PeerId>, SwarmError> {
-        // Holds off changes, which could hide a file from the listing.
+        // Blocks changes, which could hide a file from the listing.
         let _turn = self.public_keys.lock();
         let mut known = self.ids.lock();
         let read = |name: String| {
@@ -123,7 +123,7 @@ impl KeyStore {
         self.dir.join(format!(".damaged-{}", key.public().to_peer_id()))
     }
 
-    /// Fails with the fault of a file that [`all`](Self::all) leaves out.
+    /// Fails with the error of a file that [`all`](Self::all) leaves out.
     pub(crate) fn check(&self) -> Result<(), SwarmError> {
         self.names()?.find_map(|name| self.get(&name).err().filter(|error| error.kind == Failed)).map_or(Ok(()), Err)
     }
@@ -245,14 +245,14 @@ impl KeyStore {
         let written = durable_file::replace_with(path, bytes, &draft, create);
         // The new key may be in place even after an error.
         self.is_changed.store(true, Ordering::SeqCst);
-        // The first start has created the directories.
+        // The parent directories are synced too, because the first start has created them.
         let mut parents = self.dir.ancestors().skip(1).take(2).filter(|dir| !dir.as_os_str().is_empty());
         written.and_then(|()| parents.try_for_each(sync_directory)).map_err(|error| failed(path, &error))
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
         let path = self.path(name)?;
-        // The volumes of containers may open files to a group.
+        // Group permissions are allowed, because container volumes may add them.
         if fs::metadata(&path).is_ok_and(|file| file.mode() & 0o007 != 0) {
             return Err(Failed.because(format!(
                 "other users may read the key {}: run `{}`",
@@ -309,7 +309,7 @@ pub(crate) fn generate_key() -> Result<Vec<u8>, SwarmError> {
     Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))
 }
 
-/// The text is Kubo's.
+/// The error text matches Kubo's.
 pub(crate) fn name_taken(name: &str) -> SwarmError {
     Invalid.because(format!("key with name '{name}' already exists"))
 }
@@ -323,7 +323,7 @@ pub(crate) const OWN: &str = "self";
 
 const NAME_BYTES_MAX: usize = 64;
 
-/// Beside the node's own.
+/// The most keys, not counting the node's own.
 const KEYS_MAX: usize = 1_000;
 
 /// The most files that are read. A restore brings the keys of several members to one node.
@@ -332,7 +332,8 @@ const FILES_MAX: usize = 4 * KEYS_MAX;
 /// More than an RSA key of 8,192 bits has.
 const KEY_BYTES_MAX: u64 = 8 << 10;
 
-/// A failing disk changes a file's bytes, but not its [`FileStamp`].
+/// How often key files are read again even if they look unchanged: a failing disk changes a file's bytes, but not its
+/// [`FileStamp`].
 const REREAD_PERIOD: Duration = Duration::from_mins(10);
 
 /// The error number of an unreadable sector, on all Unix systems.

@@ -67,7 +67,7 @@ impl NamePublisher {
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
-    /// The keys here, and without a name those that this node lacks.
+    /// Lists this node's keys, and also the keys that it lacks, which are listed without a name.
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let view = self.replication.current_view().await?;
         let bound = IndexedBinding::all(&self.node, Consistency::Local).await?;
@@ -127,13 +127,13 @@ impl NamePublisher {
             return Ok(());
         }
         match timeout(FIRST_RECORD_TIMEOUT, select_ok(puts)).await.map_err(|_| Unreachable.because(TOO_SLOW))? {
-            // The name is bound by now, so this is no refusal.
+            // The binding is already stored, so the error must not look like a refusal.
             Err(error) if error.kind == Off => Err(Unreachable.because(error.message)),
             stored => stored.map(drop),
         }
     }
 
-    /// Works without the key, so that the publishing under a lost key can be ended.
+    /// Works without the private key, so that a name can be unpublished after its key was lost.
     pub(crate) async fn unpublish(&self, name: Option<&str>, id: PeerId) -> Result<SwarmKey, SwarmError> {
         let before = self.rebind(id, |_| None).await?;
         let before = before.ok_or_else(|| Absent.because("no reference is published under this key"))?;
@@ -173,7 +173,7 @@ impl NamePublisher {
             let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
                 RecordRouting::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
-                // A router may answer from a cache, and an earlier record of this sequence proves no renewal.
+                // A router may respond from a cache, and an earlier record of this sequence proves no renewal.
                 RecordRouting::Router(_) => {
                     put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end)
                 }
@@ -291,7 +291,7 @@ impl NamePublisher {
     ) -> (PeerId, Duration, Result<(), ()>) {
         let id = key.public().to_peer_id();
         let failure = self.sign_and_put(&key, &routing).await.err();
-        // A router may be meant for providers alone.
+        // A router that accepts no IPNS records is no failure: it may be configured only to find providers.
         let failure = failure.filter(|error| error.kind != Off);
         let outcome = if failure.is_some() { Err(()) } else { Ok(()) };
         self.counters.note(&subject, failure.map(|error| format!("publishing {}: {error}", ipns_name(id))));
@@ -316,7 +316,7 @@ const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockra
 
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 
-/// Less than a native client waits.
+/// Shorter than the native client's timeout.
 const FIRST_RECORD_TIMEOUT: Duration = Duration::from_secs(80);
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);

@@ -81,7 +81,7 @@ impl IpnsRecord {
         Some(envelope.encode_to_vec())
     }
 
-    /// The content of a record that the key of `name` has signed, and that hasn't ended.
+    /// The content of a record that the key of `name` has signed, and that hasn't expired.
     pub(crate) fn validate(name: PeerId, bytes: &[u8], now: SystemTime) -> Option<Self> {
         let envelope = RecordEnvelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
         let key = match &envelope.public_key {
@@ -110,7 +110,7 @@ impl IpnsRecord {
         (number("ValidityType", envelope.validity_type)? == 0 && now < record.end).then_some(record)
     }
 
-    /// The TTL, or the time until the record's end if that is shorter.
+    /// The TTL, or the time until the record expires if that is shorter.
     pub(crate) fn ttl_left(&self) -> Duration {
         self.ttl.min(self.end.duration_since(SystemTime::now()).unwrap_or_default())
     }
@@ -121,13 +121,13 @@ impl SignedRecord {
         IpnsRecord::validate(name, bytes, SystemTime::now()).map(|record| Self { record, bytes: bytes.to_vec() })
     }
 
-    /// The higher sequence wins, and then the later end.
+    /// The record with the highest sequence number wins, and among those, the one that expires last.
     pub(crate) fn best(records: impl IntoIterator<Item = Self>) -> Option<Self> {
         records.into_iter().max_by_key(|signed| (signed.record.sequence, signed.record.end))
     }
 }
 
-/// The text for the end of a record. There is none before 1970 or after the year 9999.
+/// Formats a record's expiry time. Returns `None` before 1970 or after the year 9999.
 pub(crate) fn validity(end: SystemTime) -> Option<String> {
     date::rfc3339(end.duration_since(UNIX_EPOCH).ok()?.as_nanos().try_into().ok()?)
 }
@@ -145,5 +145,5 @@ fn key_inside(name: PeerId) -> Option<PublicKey> {
 
 const SIGNED_PREFIX: &[u8] = b"ipns-signature:";
 
-/// The limit of the specification.
+/// The record size limit of the IPNS specification.
 const BYTES_MAX: usize = 10 << 10;

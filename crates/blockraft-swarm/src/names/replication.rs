@@ -1,4 +1,4 @@
-//! Brings every IPNS key to every member that has a swarm.
+//! Replicates every IPNS key to every member that has a swarm.
 //!
 //! The catalog has one [`KeyRecord`] per key: its name, and whether it is deleted. The private key travels only over the
 //! authenticated connections between members, so it is in no log, snapshot, bucket or unencrypted backup. Records are
@@ -10,7 +10,7 @@
 //! is replicated only once a name is published under it.
 //!
 //! A client's new key or rename gets its name through a [`KeyClaim`], so a name has one key. Several records have the
-//! same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The verdict reports that.
+//! same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The health report shows that.
 //!
 //! # Why no key is lost
 //!
@@ -141,7 +141,8 @@ impl KeyReplication {
             (Err(error), None) if error.kind == Absent => {
                 let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
                 let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
-                // An earlier key of this name doesn't stand for a later one that is missing here.
+                // The tombstone of an earlier key with this name doesn't count if a later key with the name is missing
+                // here.
                 return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
             }
             (id, _) => id?,

@@ -42,7 +42,7 @@ pub(crate) struct NameResolver {
     /// The running lookups, whose result all readers of the name share.
     running: Mutex<HashMap<(PeerId, LookupScope), Weak<SharedLookup>>>,
     key_lookups: Semaphore,
-    /// Places that a silent router or DHT can't take.
+    /// Separate permits for DNSLink lookups, so that an unresponsive router or DHT can't block them.
     domain_lookups: Semaphore,
 }
 
@@ -120,7 +120,7 @@ impl NameResolver {
         if !may_be_cached {
             return self.ask(id, may_be_cached, asked).await;
         }
-        // Joining first leaves no gap in which a lookup could end unseen.
+        // Joins the lookup before checking the cache, so that a lookup can't finish unnoticed in between.
         let lookup = self.join((id, asked));
         if let Some(cached) = self.cached(id) {
             return Ok(cached);
@@ -230,5 +230,5 @@ const CACHED_MAX: usize = 1_024;
 
 const CACHE_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// `_dnslink.` takes the rest of a name.
+/// The longest domain. The prefix `_dnslink.` takes the rest of DNS's limit on names.
 const DOMAIN_BYTES_MAX: usize = 244;

@@ -55,8 +55,8 @@ impl RecordRouting {
         }
     }
 
-    /// Offers a record. An error means no acknowledgement, which the DHT never gives: only a look-up tells then.
-    /// The kind is `Off` for a router that takes no records.
+    /// Offers a record. An error means that it wasn't acknowledged. The DHT never acknowledges, so there only a lookup
+    /// shows whether the record was stored. The error's kind is `Off` for a router that accepts no records.
     pub(crate) async fn put(&self, id: PeerId, record: Vec<u8>) -> Result<(), SwarmError> {
         match self {
             Self::Dht(host) => {
@@ -74,7 +74,7 @@ impl RecordRouting {
     }
 }
 
-/// The best record of look-ups that run side by side. Without a record, any failure is the result.
+/// The best record from concurrent lookups. If none finds a record, any failure is returned.
 pub(crate) async fn best_of(
     mut lookups: FuturesUnordered<impl Future<Output = Result<Vec<SignedRecord>, SwarmError>>>,
 ) -> Result<Option<SignedRecord>, SwarmError> {

@@ -17,7 +17,8 @@ use crate::names::binding::{CurrentNameValue, NameBinding};
 use crate::names::keys::KeyStore;
 use crate::names::record::SignedRecord;
 
-/// Strangers may ask, so each key is read, and each value signed, once in [`REUSE_TIME`].
+/// Signs records on demand. Unauthenticated clients may request them, so each key is read, and each value signed, at
+/// most once per [`REUSE_TIME`].
 #[derive(Debug)]
 pub(crate) struct RecordSigner {
     keys: Arc<KeyStore>,

@@ -23,7 +23,7 @@ pub(super) struct PeerSupplier {
     id: PeerId,
     /// `None` for a peer that is asked only while it is connected.
     addresses: Mutex<Option<Vec<Multiaddr>>>,
-    /// Held during a dial. The last failure, which all who have waited for that dial share.
+    /// Held during a dial. Holds the last failure, which is returned to every caller that waited for that dial.
     dialling: tokio::sync::Mutex<Option<(Instant, FetchFailure)>>,
     /// Whether the last block came over a connection that the peer had dialled.
     has_dialled_in: Mutex<bool>,
@@ -104,7 +104,7 @@ impl BlockSupplier for PeerSupplier {
         Ok(received)
     }
 
-    /// A client behind NAT can only dial.
+    /// Resolves when the disconnected peer connects again. A client behind NAT can't be dialled, so it has to dial in.
     async fn returned(&self) {
         if self.candidates.host.exchange.peer(self.id).is_some() {
             pending::<()>().await;
@@ -116,10 +116,10 @@ impl BlockSupplier for PeerSupplier {
 
 const LEFT: &str = "has disconnected; run `ipfs swarm connect` there";
 
-/// Bounds the rate of questions for a peer that closes each connection.
+/// Limits the request rate to a peer that closes every connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 
-/// The head start of the known addresses.
+/// How long the known addresses are tried before the routers are asked for others.
 const ROUTERS_AFTER: Duration = Duration::from_secs(1);
 
 const WANTS_MAX: usize = 128;

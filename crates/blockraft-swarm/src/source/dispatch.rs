@@ -1,4 +1,4 @@
-//! Asks the questions of a fetch's schedule.
+//! Sends the requests that a fetch's schedule decides on.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(crate) struct FetchDispatcher {
     pub(crate) unsupplied: watch::Sender<Vec<Cid>>,
 }
 
-/// Ends a need when its waiter leaves.
+/// Removes a needed block from the schedule when its waiter is dropped.
 struct WaiterGuard<'a>(&'a FetchDispatcher, NeedId);
 
 impl FetchDispatcher {
@@ -48,7 +48,7 @@ impl FetchDispatcher {
         self.changed.notify_one();
     }
 
-    /// Never ends.
+    /// Never returns.
     pub(crate) async fn run(&self) {
         let mut open = FuturesUnordered::new();
         let mut paused = FuturesUnordered::new();
@@ -97,7 +97,7 @@ impl Drop for WaiterGuard<'_> {
     }
 }
 
-/// How often the schedule is consulted without news.
+/// How often the schedule is consulted while nothing changes.
 const PERIOD: Duration = Duration::from_millis(250);
 
 const RACING_PERIOD: Duration = Duration::from_millis(20);

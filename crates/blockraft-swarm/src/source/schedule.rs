@@ -1,8 +1,9 @@
 //! Decides which supplier is asked for which block of a fetch.
 //!
-//! A supplier that has sent a block gets *orders*. A block is ordered where it should come first, and once more from a
-//! faster supplier when it is late. All other questions are *probes*, for which nothing waits. A block that can be
-//! ordered nowhere is *sought*: all suppliers are probed for it, with growing pauses.
+//! A supplier that has sent a block gets *block requests*. A block is requested from the supplier that should deliver
+//! it soonest, and again from a faster supplier if it is late. All other requests are *probes*, for which nothing
+//! waits. A block for which no supplier can get a block request is *sought*: all suppliers are probed for it, with
+//! growing pauses.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -36,11 +37,11 @@ pub(super) struct LaneId(u64);
 pub(crate) enum SupplierRetention {
     /// Named by a client or the operator, or has sent a block. Asked again after each failure.
     Kept,
-    /// After a failure, asked only once it is offered again. Gives way to new suppliers.
+    /// After a failure, asked only once it is offered again. May be evicted for a new supplier.
     Passing,
 }
 
-/// An order, or with [`WantType::Presence`] a probe.
+/// A block request, or with [`WantType::Presence`] a probe.
 #[derive(Debug)]
 pub(super) struct SupplierRequest {
     need: NeedId,
@@ -48,11 +49,11 @@ pub(super) struct SupplierRequest {
     pub(super) cid: Cid,
     pub(super) supplier: Arc<dyn BlockSupplier>,
     pub(super) wanted: WantType,
-    /// Cancelled when the answer is of no use any more.
+    /// Cancelled when the response is no longer needed.
     pub(super) needless: CancellationToken,
 }
 
-/// A block with the time that it took, or a miss. `None` for a question that became needless.
+/// A block with the time that it took, or a miss. `None` for a request that was no longer needed.
 pub(super) type SupplierResponse = Option<Result<(ReceivedBlock, Duration), FetchFailure>>;
 
 /// A block that the fetch waits for.
@@ -63,7 +64,7 @@ struct NeededBlock {
     ended: CancellationToken,
     begun: Instant,
     sought_since: Option<Instant>,
-    /// The open questions, the oldest first.
+    /// The requests in flight, the oldest first.
     open: Vec<(LaneId, WantType, Instant)>,
     misses: BTreeMap<LaneId, Backoff>,
 }
@@ -77,13 +78,14 @@ struct SupplierLane {
     state: SupplierState,
     rate: SupplierRate,
     probes: usize,
-    /// One at first, since all suppliers may send the same blocks. One after a failed order too.
+    /// The most concurrent probes. It starts at one, since all suppliers may send the same blocks, and returns to one
+    /// after a failed block request.
     probes_max: usize,
     /// The end of a [rest](REST).
     rested: Instant,
     last_miss: Option<FetchFailure>,
     after_failure: Backoff,
-    /// For probes with blocks that aren't sought.
+    /// The backoff for probes for blocks that aren't sought, which test whether this supplier is faster.
     scouting: Backoff,
     /// Spreads repeated probes, so that their rate doesn't grow with the number of lost blocks.
     next_repeat: Instant,
@@ -111,14 +113,14 @@ impl FetchSchedule {
         id
     }
 
-    /// Ends a need with its orders, and returns the way to its waiter.
+    /// Removes a needed block, cancels its block requests, and returns the channel to its waiter.
     pub(super) fn remove(&mut self, id: NeedId) -> Option<oneshot::Sender<ReceivedBlock>> {
         let need = self.needs.remove(&id)?;
         need.ended.cancel();
         Some(need.reply)
     }
 
-    /// Adds a supplier, or wakes a known one. `None` if there is no place.
+    /// Adds a supplier, or reactivates a known one. Returns `None` if there are too many suppliers.
     pub(super) fn offer(&mut self, supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Option<LaneId> {
         let name = supplier.id();
         if let Some((id, lane)) = self.lanes.iter_mut().find(|(_, lane)| lane.id == name) {
@@ -157,7 +159,7 @@ impl FetchSchedule {
         }
     }
 
-    /// The questions to ask now. Each must be [settled](Self::settle).
+    /// The requests to send now. Each must be [settled](Self::settle).
     pub(super) fn questions(&mut self) -> Vec<SupplierRequest> {
         let now = Instant::now();
         let mut questions = self.block_requests(now);
@@ -217,7 +219,7 @@ impl FetchSchedule {
         block_requests
     }
 
-    /// Takes an answer. Returns the end of a pause that begins for the supplier.
+    /// Handles a response. If a backoff begins for the supplier, returns the time at which it ends.
     pub(super) fn settle(&mut self, question: &SupplierRequest, response: SupplierResponse) -> Option<Instant> {
         let now = Instant::now();
         let lane = self.lanes.get_mut(&question.lane)?;
@@ -248,14 +250,14 @@ impl FetchSchedule {
         None
     }
 
-    /// Whether an order may soon be late enough for another supplier.
+    /// Whether a block request may soon be late enough to be repeated at another supplier.
     pub(super) fn is_racing(&self) -> bool {
         let delivering = self.lanes.values().filter(|lane| lane.state == SupplierState::Delivering);
         delivering.count() > 1 && self.lanes.values().any(|lane| lane.rate.is_busy())
     }
 
-    /// The blocks for which more suppliers are needed. The known ones have a head start, so that strangers needn't
-    /// learn the CID.
+    /// The blocks for which more suppliers are needed. The known suppliers have a head start, so that unknown peers
+    /// needn't learn the CID.
     pub(super) fn unsupplied(&self) -> Vec<Cid> {
         let now = Instant::now();
         let head_start = if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START };
@@ -264,12 +266,12 @@ impl FetchSchedule {
         sought.chain(oldest.filter(|need| now - need.begun >= SLOW_AFTER)).map(|need| need.cid.clone()).collect()
     }
 
-    /// The number of sought blocks that somebody was asked for in vain.
+    /// The number of sought blocks for which at least one request has failed.
     pub(super) fn lacking(&self) -> usize {
         self.needs.values().filter(|need| need.sought_since.is_some() && !need.misses.is_empty()).count()
     }
 
-    /// The block that holds the fetch up, and a line for each supplier with its answer.
+    /// The block that holds the fetch up, and a line for each supplier with its response.
     pub(super) fn report(&self) -> Option<(Cid, impl Iterator<Item = String>)> {
         let oldest = self.needs.values().next().filter(|need| need.begun.elapsed() >= SLOW_AFTER);
         let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
@@ -305,7 +307,7 @@ fn ask(
             lane.rate.begin(now);
             need.ended.clone()
         }
-        // A late answer still shows that the supplier has the content.
+        // A probe isn't cancelled, because a late response still shows that the supplier has the content.
         WantType::Presence => {
             lane.probes += 1;
             CancellationToken::new()
@@ -390,7 +392,7 @@ impl SupplierLane {
         if *self.last_miss.insert(miss) == FetchFailure::Absent {
             return None;
         }
-        // Some suppliers are silent about a block that they lack, so a failed probe ends no orders.
+        // Some suppliers don't respond for a block that they lack, so a failed probe doesn't stop block requests.
         if self.retention == SupplierRetention::Passing {
             self.state = SupplierState::Dormant;
         } else if wanted == WantType::Block {
@@ -423,7 +425,7 @@ pub(super) const NO_RESPONSE: &str = "no response yet";
 
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// When a block has taken so long, there may be faster suppliers.
+/// Once a block has taken this long, the fetch searches for faster suppliers.
 const SLOW_AFTER: Duration = Duration::from_secs(10);
 
 /// No block is late before this time.
@@ -433,16 +435,17 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(15);
 
-/// Between the repeated probes of one supplier, on average.
+/// The average time between the repeated probes of one supplier.
 const REPEAT_GAP: Duration = Duration::from_millis(200);
 
-/// The probes of one supplier at once.
+/// The most concurrent probes of one supplier.
 const PROBES_MAX: usize = 8;
 
-/// With more pairs of block and supplier, a look at all of them after each answer would fill a processor.
+/// With more pairs of block and supplier than this, checking all of them after each response would saturate a
+/// processor.
 const PAIRS_MAX: usize = 4_096;
 
-/// The pause of a stranger for which no more probes are due, beyond [`PAIRS_MAX`].
+/// Beyond [`PAIRS_MAX`], how long a passing supplier is skipped once no more probes are due for it.
 const REST: Duration = Duration::from_secs(1);
 
 /// Enough for the connected peers that are asked, and the providers of several look-ups.

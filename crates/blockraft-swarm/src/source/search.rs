@@ -36,7 +36,7 @@ pub(super) struct SupplierSearch {
     root: Cid,
     pub(super) dispatch: FetchDispatcher,
     contacts: Mutex<HashMap<PeerId, Weak<PeerSupplier>>>,
-    /// The last answer of each finder, by its name.
+    /// The last response of each finder, by its name.
     pub(super) findings: Mutex<BTreeMap<String, FinderResult>>,
 }
 
@@ -72,7 +72,7 @@ impl SupplierSearch {
         Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
     }
 
-    /// Never ends.
+    /// Never returns.
     pub(super) async fn run(&self) {
         self.add_named(&self.candidates.named);
         let finders = join_all(self.candidates.finders.iter().map(|finder| self.find(finder)));
@@ -123,7 +123,8 @@ impl SupplierSearch {
         }
     }
 
-    /// Looks the unsupplied blocks up in turns, and the root, since many peers announce only roots.
+    /// Looks up providers for the unsupplied blocks one after another, and for the root, since many peers announce only
+    /// roots.
     async fn find(&self, finder: &ProviderFinder) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let mut lookups = FuturesUnordered::new();
@@ -167,7 +168,7 @@ impl SupplierSearch {
                 Some(router) => (self.ask_router(router, cid).await, 1),
                 None => self.ask_dht(cid).await,
             };
-            // Keeping the place limits the request rate of all stuck fetches together.
+            // Keeping the permit for a while limits the request rate of all stuck fetches together.
             if phase == LookupPhase::Later {
                 self.candidates.host.tasks.spawn(async move {
                     sleep(REST_PER_RESPONSE * responses).await;
@@ -183,7 +184,7 @@ impl SupplierSearch {
         let mut findings = self.findings.lock();
         let finding = findings.entry(finder.name()).or_insert(FinderResult::Pending);
         match found {
-            // Each change of a report is a write of the cluster.
+            // Leaves the result unchanged, because each change of a report costs a cluster write.
             Ok(_) if matches!(*finding, FinderResult::Providers(1..)) && *cid != self.root => {}
             Ok(count) => *finding = FinderResult::Providers(count),
             Err(reason) => *finding = FinderResult::Failed(reason),
@@ -240,10 +241,11 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 const LOOKUP_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The look-ups of one fetch at one finder at once.
+/// The most concurrent lookups of one fetch at one finder.
 const LOOKUPS_MAX: usize = 4;
 
-/// With 16 places for later lookups, a finder sends at most 64 responses a second to them.
+/// How long a later lookup keeps its permit for each response. With 16 permits for later lookups, a finder sends at
+/// most 64 responses a second to them.
 const REST_PER_RESPONSE: Duration = Duration::from_millis(250);
 
 const CONNECTED_MAX: usize = 256;

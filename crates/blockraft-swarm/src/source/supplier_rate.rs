@@ -1,4 +1,4 @@
-//! The measured speed of a supplier, and the number of blocks that a fetch orders from it at once.
+//! The measured speed of a supplier, and the number of blocks that a fetch requests from it at once.
 
 use core::time::Duration;
 
@@ -6,11 +6,11 @@ use tokio::time::Instant;
 
 #[derive(Debug)]
 pub(super) struct SupplierRate {
-    /// The shortest time from an order to its block.
+    /// The shortest time from a request to the arrival of its block.
     latency: Duration,
-    /// The time that each waiting order adds, as a moving mean.
+    /// The time that each queued request adds, as a moving average.
     gap: Duration,
-    /// Since when the next block could have come.
+    /// The time from which the next block was expected.
     due: Instant,
     in_flight: u32,
     window: u32,
@@ -32,13 +32,13 @@ impl SupplierRate {
         self.in_flight > 0
     }
 
-    /// How long one more order would take. The time grows while the supplier is silent.
+    /// How long one more request would take. The time grows while the supplier is silent.
     pub(super) fn forecast(&self, now: Instant) -> Duration {
         let late = if self.is_busy() { now - self.due } else { Duration::ZERO };
         self.latency + self.gap.max(late) * (self.in_flight + 1)
     }
 
-    /// A probe has brought its block, in up to two round trips.
+    /// Records that a probe delivered its block, which takes up to two round trips.
     pub(super) fn probed(&mut self, took: Duration) {
         self.latency = self.latency.min(took / 2);
     }
@@ -65,18 +65,19 @@ impl SupplierRate {
         }
     }
 
-    /// Another supplier has sent an ordered block first.
+    /// Records that another supplier delivered a requested block first.
     pub(super) fn overtaken(&mut self, now: Instant) {
         self.gap = self.gap.max(now - self.due);
         self.narrow();
     }
 
-    /// Kubo sends several blocks side by side, and on a very thin link gives all of them up before one is complete.
+    /// Shrinks the window to one block after a failure. Kubo sends several blocks concurrently, and on a very slow link
+    /// aborts all of them before one is complete.
     pub(super) const fn failed(&mut self) {
         self.window = 1;
     }
 
-    /// Keeps a window of less than eight.
+    /// Shrinks the window by an eighth, which leaves a window below eight unchanged.
     const fn narrow(&mut self) {
         self.window -= self.window / 8;
     }

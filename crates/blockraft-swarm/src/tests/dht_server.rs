@@ -33,12 +33,12 @@ impl DhtServer {
         Self::pausing(None).await
     }
 
-    /// A server that passes the barrier twice at the first record of either kind, and answers nothing in between.
+    /// A server that passes the barrier twice at the first record of either kind, and doesn't respond in between.
     pub(super) async fn pausing(barrier: Option<Arc<Barrier>>) -> Self {
         Self::new(barrier, 16 << 10, 0).await
     }
 
-    /// A server that answers look-ups, and ends a stream at a provider record, which is longer.
+    /// A server that responds to lookups, and ends a stream at a provider record, which is longer.
     pub(super) async fn refusing() -> Self {
         Self::new(None, 64, 0).await
     }
@@ -96,7 +96,7 @@ impl DhtServer {
         self.with_swarm(|swarm| act(swarm.behaviour_mut().store_mut())).await
     }
 
-    /// Makes the server name a peer in its answers.
+    /// Makes the server name a peer in its responses.
     pub(super) async fn introduce(&self, address: &str) {
         let PeerAddress { peer, address } = PeerAddress::parse(address).unwrap();
         self.with_swarm(move |swarm| swarm.behaviour_mut().add_address(&peer, address.unwrap())).await;

@@ -7,8 +7,8 @@ use hickory_resolver::proto::rr::rdata::TXT;
 use hickory_resolver::proto::rr::{RData, Record};
 use tokio::net::UdpSocket;
 
-/// Serves `texts` under `name`. The address of `aside.example` stands only among the additional records.
-/// Names under `silent.example` get no answer.
+/// Serves `texts` under `name`. The address of `aside.example` appears only among the additional records. Names under
+/// `silent.example` get no response.
 pub(super) async fn dns_server(name: &'static str, texts: Vec<String>) -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();

@@ -137,7 +137,7 @@ impl Seen {
         self.live.keys().filter(|id| !held.contains(id)).copied().collect()
     }
 
-    /// Whether a verdict names a lost key if there is one, and otherwise no key.
+    /// Whether a health summary names a lost key if there is one, and otherwise no key.
     fn matches(&self, summary: &str) -> bool {
         let lost = self.lost();
         if lost.is_empty() {

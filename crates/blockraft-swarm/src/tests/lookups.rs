@@ -20,7 +20,7 @@ use crate::tests::member::unknown;
 struct Dht {
     servers: Vec<DhtContact>,
     live: usize,
-    /// What the second server answers, ahead of all others.
+    /// The peers that the second server returns, ahead of all others.
     lie: Option<Vec<DhtContact>>,
     table: RoutingTable,
 }

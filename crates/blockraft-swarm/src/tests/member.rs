@@ -26,7 +26,7 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// A lone node that fetches, listens, and may dial loopback.
+    /// A single node that fetches, listens, and may dial loopback.
     pub(super) async fn new(change: impl FnOnce(&mut SwarmConfig)) -> Self {
         Self::of(cluster(1).await.remove(0), change).await
     }
@@ -86,7 +86,7 @@ impl Member {
         in_time(self.node.pin_set().until_fetched(self.request_pin(root, origins).await)).await
     }
 
-    /// Orders a fetch, and waits until its report has `words`.
+    /// Requests a fetch, and waits until its report has `words`.
     pub(super) async fn stuck(&self, root: &Cid, origins: &[String], words: &str) {
         let pin = self.request_pin(root, origins).await;
         until(async || {

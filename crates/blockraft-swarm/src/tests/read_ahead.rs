@@ -44,7 +44,7 @@ pub(super) fn car(blocks: &[Named]) -> Vec<Bytes> {
         .collect()
 }
 
-/// A gateway that answers each request for a file with `parts`, and then stays silent.
+/// A gateway that responds to each request for a file with `parts`, and then stays silent.
 struct Fixture {
     ahead: Arc<ReadAhead>,
     parts: Vec<Bytes>,
@@ -78,7 +78,7 @@ impl Fixture {
         assert_eq!(self.ahead.get(cid, begin, alone).await.unwrap().block, *block);
     }
 
-    /// Gets blocks in turn; the requests for files and for single blocks so far.
+    /// Gets the blocks one after another, and returns the number of requests for files and for single blocks so far.
     async fn requests(&self, blocks: &[Named]) -> (usize, usize) {
         for block in blocks {
             self.get(block).await;

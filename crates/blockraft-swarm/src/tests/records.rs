@@ -1,4 +1,4 @@
-//! IPNS records. Kubo 0.40.1 has written the keys, names and records in the folder `kubo`, for these tests alone.
+//! IPNS records. Kubo 0.40.1 has written the keys, names and records in the directory `kubo`, for these tests alone.
 //! OpenSSL has converted two of the keys to `secp256k1.pem` and `rsa-pkcs1.pem`.
 
 use core::time::Duration;

@@ -1,4 +1,4 @@
-//! The answers of delegated routers.
+//! The responses of delegated routers.
 
 use std::sync::Arc;
 

@@ -10,7 +10,8 @@ use tokio::sync::oneshot;
 pub(crate) struct PendingHandshakes(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
 
 impl PendingHandshakes {
-    /// A place, which is ready when it is lost. The source with the most places loses its oldest.
+    /// Admits a handshake, and returns a receiver that resolves if the handshake is evicted. At the limit, the source
+    /// with the most handshakes loses its oldest.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
         self.0.retain(|(_, index)| !index.is_closed());
         if self.0.len() >= ARRIVALS_MAX {
@@ -25,7 +26,7 @@ impl PendingHandshakes {
     }
 }
 
-/// With IPv6, one machine has the last 64 bits to itself.
+/// Groups IPv6 addresses by their /64 prefix, because one machine can use all of it.
 fn source(ip: IpAddr) -> IpAddr {
     match ip.to_canonical() {
         IpAddr::V4(ip) => ip.into(),

@@ -47,7 +47,7 @@ impl ConnectionLayers {
             .authenticate(self.noise.clone())
             .multiplex(Yamux)
             .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
-            // The left side of an error comes from the layer below.
+            // The left variant of an error comes from the underlying transport.
             .map_err(move |error| match error.left().and_then(|error| error.left()) {
                 Some(below_noise) => below_noise.left_or_else(io::Error::from),
                 None => failure.into(),
@@ -56,7 +56,7 @@ impl ConnectionLayers {
     }
 }
 
-/// Checks the greeting. Otherwise the bytes of a peer with another key pass for a length, and both sides wait.
+/// Checks the greeting. Otherwise the bytes of a peer with another key would be read as a length, and both sides wait.
 async fn below_noise(
     mut socket: Box<dyn Socket>,
     server: Option<WebSocket>,
@@ -80,5 +80,5 @@ async fn below_noise(
     Ok(Box::new(checked(socket, move |bytes| bytes.iter().zip(&mut rest).all(|(read, due)| read == due))))
 }
 
-/// The first bytes of both sides.
+/// The first bytes that each side sends.
 const GREETING: &[u8] = b"\x13/multistream/1.0.0\n";

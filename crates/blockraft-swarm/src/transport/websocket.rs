@@ -1,6 +1,7 @@
 //! The client's side of WebSocket, on a connected socket.
 //!
-//! libp2p's transport bounds only the connections that it accepts: a dialled peer could claim 256 MiB with one header.
+//! libp2p's transport limits the message size only for the connections that it accepts: a dialled peer could claim 256
+//! MiB with one header.
 //!
 //! Redirects aren't followed. With `/wss`, `/tls/ws` or `/tls/sni/NAME/ws`, the certificate must come from a CA on the
 //! built-in Mozilla list.

@@ -1,4 +1,4 @@
-//! Applying entries: the state under construction.
+//! The working state of a catalog while log entries are applied.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, RequestId, SessionId};
@@ -136,7 +136,7 @@ impl<'a> ApplyContext<'a> {
         PinRules { dag: &mut self.dag, gradual: &mut self.gradual }
     }
 
-    /// Carries a command out, unless its session has already done so or refuses (Raft thesis, section 6.3).
+    /// Executes a command, unless its session has already executed it or rejects it (Raft thesis, section 6.3).
     fn settle(
         &mut self,
         position: Position,
@@ -251,7 +251,7 @@ impl<'a> ApplyContext<'a> {
         }
         let oldest_import = self.imports.oldest().unwrap_or(position.index);
         if oldest_import < since {
-            // Nodes reported blocks to this import without renewing the rows.
+            // Nodes have reported blocks as present to this import without renewing their rows.
             return Ok(DagOutcome::CollectionHeld);
         }
         let before = before.min(oldest_import);

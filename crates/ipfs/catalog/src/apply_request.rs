@@ -18,18 +18,18 @@ use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::{OwnerFilter, PinRules};
 use crate::storage::consistent_view::RowError;
 
-/// One request command at its place in the log.
+/// One request command, with its position in the log.
 pub(crate) struct RequestRun<'run, 'view> {
     pub(crate) pins: PinRules<'run, 'view>,
     pub(crate) imports: &'run mut ImportsRun<'view>,
     pub(crate) position: Position,
-    /// The place of the command in its entry.
+    /// The index of the command within its entry.
     pub(crate) number: u32,
     pub(crate) request_id: Option<RequestId>,
 }
 
 impl RequestRun<'_, '_> {
-    /// Carries the command out, unless its session has already done so or refuses.
+    /// Executes the command, unless its session has already executed it or rejects it.
     pub(crate) fn settle(
         mut self,
         sessions: &mut SessionsRun<'_>,
@@ -110,7 +110,7 @@ impl RequestRun<'_, '_> {
             RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
             RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
             RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
-            // `settle` has taken the author off, and no command has two.
+            // `settle` has already removed the author, and no command has two authors.
             RequestCommand::Authored(_) => Ok(DagOutcome::NotAllowed),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
             RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
@@ -142,7 +142,7 @@ impl RequestRun<'_, '_> {
             || matches!(command, RequestCommand::Owner(..) | RequestCommand::Refund { .. })
     }
 
-    /// The outcome of a repetition. The pin of a repeated request may be gone, and isn't opened again.
+    /// The outcome of a repeated command. If the request's pin has been removed since, it isn't opened again.
     fn recall(&self, command: &RequestCommand, first: RecordedOutcome) -> Result<DagOutcome, RowError> {
         let refused = DagOutcome::Refused { outcome: first.outcome };
         let Some(code) = SessionCode::from_stored(first.outcome) else { return Ok(refused) };
@@ -156,7 +156,7 @@ impl RequestRun<'_, '_> {
             ) => {
                 match self.pins.joined(request)? {
                     None => DagOutcome::PinAbsent,
-                    // Another client has opened the pin anew.
+                    // Another client has opened the pin again.
                     Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => DagOutcome::PinAbsent,
                     Some((pin, _)) if code == SessionCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => DagOutcome::PinExists { pin },

@@ -1,7 +1,8 @@
-//! Checks of a catalog: its digest, a recount of its holds, and the completeness of a graph.
+//! Checks of a catalog: its digest, a recount of its holds, and the completeness of a DAG.
 //!
-//! Members compare their catalogs through references. The entry that sets [`AUDIT_ROUND`] is the position at which each
-//! member [takes a view](crate::CatalogReader::on_audit). While [`AUDIT_ALARM`] exists, no block is collected.
+//! Members coordinate a comparison of their catalogs (an audit) through reserved references. The entry that sets
+//! [`AUDIT_ROUND`] is the position at which each member [takes a view](crate::CatalogReader::on_audit). While
+//! [`AUDIT_ALARM`] exists, no block is collected.
 
 mod dag_check;
 mod digest;

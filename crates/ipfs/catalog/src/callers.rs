@@ -1,4 +1,4 @@
-//! What the catalog keeps for clients at work: sessions and imports.
+//! The catalog's state for active clients: sessions and imports.
 
 pub mod clients;
 pub mod imports;

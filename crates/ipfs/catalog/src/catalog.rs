@@ -1,4 +1,4 @@
-//! The state machine: committed entries in, outcomes and effects out.
+//! The state machine, which applies committed entries and returns their outcomes and effects.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatc
 
 /// The replicated state machine of one group: the set of visible blocks.
 ///
-/// One owner applies committed entries in the order of the log. [`readers`](Self::reader) and
-/// [`flushers`](Self::flusher) work concurrently, from any thread.
+/// One owner applies committed entries in log order. [`readers`](Self::reader) and [`flushers`](Self::flusher) work
+/// concurrently, from any thread.
 #[derive(Debug)]
 pub struct Catalog<T: Table> {
     shared: Arc<SharedCatalog<T>>,
@@ -50,7 +50,7 @@ pub struct Catalog<T: Table> {
     step_limits: StepLimits,
     tier: Option<BucketTier>,
     installed: Option<Position>,
-    /// `Failed` for good after the first failed write: the content of the table is unknown from then on.
+    /// Permanently `Failed` after the first failed write, because the table's content is unknown from then on.
     writes: WriteHealth,
 }
 
@@ -58,7 +58,8 @@ pub struct Catalog<T: Table> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// The table holds the catalog of another cluster, of other founding members, or of another group.
+    /// The table holds the catalog of another cluster, of a cluster bootstrapped with other members, or of another
+    /// group.
     #[error("the table holds the catalog of another log, which began with {found:?} and not with {expected:?}")]
     Foreign {
         /// The chain digest at the start of the log of this catalog.
@@ -66,7 +67,8 @@ pub enum OpenError {
         /// The chain digest at the start of the caller's log.
         expected: ChainDigest,
     },
-    /// The catalog's state, or a session or import, can't be read: the record is damaged, or of a newer release.
+    /// The catalog's state, or a session or import, can't be read: the record is damaged, or was written by a newer
+    /// release.
     #[error("the catalog's state can't be read")]
     State {
         /// The reason.
@@ -162,7 +164,7 @@ impl<T: Table> Catalog<T> {
         self.membership.as_ref()
     }
 
-    /// Whether the state is a snapshot without later entries.
+    /// Whether the state was installed from a snapshot, and no entry has been applied since.
     ///
     /// In this case a log that ends before the state is not damaged: a crash interrupted the installation.
     #[must_use]
@@ -170,7 +172,7 @@ impl<T: Table> Catalog<T> {
         self.installed == Some(self.state.position)
     }
 
-    /// A builder for a snapshot beside the state.
+    /// An importer that stores a received snapshot alongside the current state.
     ///
     /// Use one importer at a time.
     #[must_use]
@@ -184,7 +186,7 @@ impl<T: Table> Catalog<T> {
     /// state later, at a convenient time.
     ///
     /// # Errors
-    /// See [`InstallError`]: every variant is a reason to stop.
+    /// See [`InstallError`]: every variant is fatal.
     pub fn install(&mut self, position: Position, chain: ChainDigest) -> Result<(), InstallError> {
         if self.writes == WriteHealth::Failed || self.shared.flush_failed() {
             return Err(InstallError::Stopped);
@@ -268,7 +270,7 @@ impl<T: Table> Catalog<T> {
     }
 
     /// Lowers the limits for steps of gradual pins from now on, as [`limit_sessions`](Self::limit_sessions) does for
-    /// sessions. A step examines at least one vertex.
+    /// sessions. A step examines at least one DAG node.
     pub fn limit_steps(&mut self, StepLimits { dag_nodes_max, links_max }: StepLimits) {
         self.step_limits = StepLimits {
             dag_nodes_max: dag_nodes_max.clamp(1, StepLimits::FORMAT.dag_nodes_max),
@@ -282,7 +284,7 @@ impl<T: Table> Catalog<T> {
         self.state
     }
 
-    /// Whether the table [takes a small batch at once](Table::has_memory_capacity).
+    /// Whether the table [can take a small batch without blocking](Table::has_memory_capacity).
     #[must_use]
     pub fn has_memory_capacity(&self) -> bool {
         self.shared.table().has_memory_capacity()
@@ -314,7 +316,7 @@ impl<T: Table> Catalog<T> {
     /// already has it, and otherwise `None`.
     ///
     /// # Errors
-    /// See [`ApplyError`]: every variant is a reason to stop.
+    /// See [`ApplyError`]: every variant is fatal.
     pub fn apply(
         &mut self,
         entries: &[Entry],
@@ -436,5 +438,6 @@ fn read_state(view: &dyn View, keys: KeySpace, genesis: ChainDigest) -> Result<S
     Ok(record)
 }
 
-/// The number of rows, bonds and shares in memory at which a batch ends. A step of a pin is a tiny entry with thousands of records.
+/// A batch ends once this many rows, `BlockRefs` and shared holds are in memory. The limit is needed because a pin step
+/// is a tiny entry that touches thousands of records.
 const CACHED_MAX: usize = 1 << 16;

@@ -1,4 +1,4 @@
-//! Blocks as vertices: their links, and the pins that cover them.
+//! Blocks as DAG nodes: their links, and the pins that cover them.
 
 pub mod block_refs;
 pub mod covering_pins;

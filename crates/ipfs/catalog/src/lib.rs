@@ -23,9 +23,9 @@
 //!
 //! # Dependencies
 //!
-//! Layer 1, built on `blockraft-types` and `blockraft-blocks`. The catalog needs an ordered table ([`Table`]): this
-//! crate has one in memory, and `blockraft-catalog-rocksdb` has one on disk. `blockraft-node` applies the entries that
-//! `blockraft-driver` reports as committed.
+//! Built on `blockraft-types`, `blockraft-blocks` and `blockraft-table`. The catalog needs an ordered table
+//! ([`Table`]): this crate exports one in memory, and `blockraft-catalog-rocksdb` has one on disk. `blockraft-node`
+//! applies the entries that `blockraft-driver` reports as committed.
 //!
 //! # Example
 //!
@@ -60,9 +60,9 @@
 //!    their effects again. Earlier effects are not repeated, so rebuild any state derived from them from the rows and
 //!    the log.
 //! 4. Compact the log only up to a position returned by a [`CatalogFlusher`].
-//! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with an [`CatalogExport`], receive
-//!    it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is ahead
-//!    of the log at startup, the member crashed after installing a snapshot and before resetting the log.
+//! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with a [`CatalogExport`],
+//!    receive it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is
+//!    ahead of the log at startup, the member crashed after installing a snapshot and before resetting the log.
 //!
 //! # Errors
 //!
@@ -77,10 +77,10 @@
 //! - Sessions: 4,096, with 4,096 outcomes in each and 131,072 in all. Beyond a limit the least recently used session
 //!   expires.
 //! - Imports: 1,024. Further imports are rejected.
-//! - Links: 4,032 KiB per vertex, and 4 codecs per block.
-//! - Steps of gradual pins: 1,024 vertices, and 10,000 links before the last vertex. A batch has at most 16 steps. The
-//!   number of steps and pins is not limited.
-//! - Immediate recursive pins: 65,536 vertices with 1,048,576 links. The I/O needed to add or remove such a pin is
+//! - Links: 4,032 KiB per DAG node, and 4 codecs per block.
+//! - Steps of gradual pins: 1,024 DAG nodes, and 10,000 links before the last DAG node. A batch has at most 16 steps.
+//!   The number of steps and pins is not limited.
+//! - Immediate recursive pins: 65,536 DAG nodes with 1,048,576 links. The I/O needed to add or remove such a pin is
 //!   proportional to its size.
 
 pub mod audit;

@@ -1,4 +1,4 @@
-//! How long pins live: until their expiry, or while a reference keeps them as its versions.
+//! Pin lifetimes: expiry, and the pins that a reference retains as its versions.
 
 pub(crate) mod clocks;
 pub(crate) mod command;

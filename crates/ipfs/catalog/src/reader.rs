@@ -28,7 +28,7 @@ use blockraft_table::table::{Table, View};
 
 /// Reads a catalog, from any thread.
 ///
-/// Every answer shows the state between two entries and names the last entry applied by then. No reader ever sees half
+/// Every result shows the state between two entries and names the last entry applied by then. No reader ever sees half
 /// an entry.
 #[derive(Debug)]
 pub struct CatalogReader<T: Table> {
@@ -36,12 +36,12 @@ pub struct CatalogReader<T: Table> {
     group: KeySpace,
 }
 
-/// An answer and the position at which it is true.
+/// A value read from the catalog, and the log position at which it is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AsOf<V> {
-    /// The last entry applied when the answer was true.
+    /// The last entry applied when the value was read.
     pub position: Position,
-    /// The answer.
+    /// The value.
     pub value: V,
 }
 
@@ -85,7 +85,7 @@ impl<T: Table> CatalogReader<T> {
         self.shared.applied()
     }
 
-    /// The gradual pins that changed since an earlier look, without access to the table. The first look finds none.
+    /// The gradual pins that changed since an earlier poll, without reading the table. The first poll finds none.
     ///
     /// Later reads show the changes.
     #[must_use]
@@ -122,8 +122,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: rows_of(view.as_ref(), keys, multihashes)? })
     }
 
-    /// For each block, whether a row of the state in force or of a snapshot in the other slot names the block, so that
-    /// its payload is needed.
+    /// For each block, whether a row for it exists in the current state or in a snapshot in the other storage slot, so
+    /// that its payload is needed.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -131,7 +131,7 @@ impl<T: Table> CatalogReader<T> {
         self.row_names().include_many(multihashes)
     }
 
-    /// The names in the rows at this moment.
+    /// A view of which multihashes have rows at this moment.
     ///
     /// The call itself reads no rows: it is short enough for a lock that also blocks the application of entries, and
     /// the look-ups can follow outside of the lock.
@@ -164,7 +164,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: page_in(view.as_ref(), keys, after, limit)? })
     }
 
-    /// The bond of a block, if one is recorded.
+    /// A block's record of links and pins, if it has one.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -174,7 +174,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: block_refs_in(view.as_ref(), keys, multihash)? })
     }
 
-    /// Those of the vertices whose links aren't recorded, in key order.
+    /// The given DAG nodes whose links aren't recorded, in key order.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -193,7 +193,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(dag_nodes)
     }
 
-    /// The recorded links of a vertex; `None` if no links are recorded.
+    /// The recorded links of a DAG node; `None` if no links are recorded.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -206,7 +206,7 @@ impl<T: Table> CatalogReader<T> {
     /// Whether a recursive pin of `root` would succeed, and the missing parts otherwise: the details of an
     /// [`Outcome::Incomplete`](crate::Outcome::Incomplete).
     ///
-    /// The answer names at most `limit` vertices, clamped to 1 to [`LIST_LIMIT_MAX`].
+    /// The result lists at most `limit` DAG nodes, clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
     /// The call walks as far as a pin command does, and takes as long.
     ///
@@ -309,8 +309,8 @@ impl<T: Table> CatalogReader<T> {
         self.unpinned(old.map(|(multihash, _)| multihash).collect())
     }
 
-    /// Those of the blocks that no pin covers. A covered block needs no renewal: the block gets the age of a new one
-    /// when the last pin goes.
+    /// The given blocks that no pin covers. A covered block needs no renewal, because its age is reset when its last
+    /// pin is removed.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -336,7 +336,7 @@ impl<T: Table> CatalogReader<T> {
         self.shared.collects_since()
     }
 
-    /// How often a stored count was too low for a subtraction since the catalog was opened; 0 in a sound catalog.
+    /// How often a stored count was too low for a subtraction since the catalog was opened; 0 in an intact catalog.
     #[must_use]
     pub fn underflows(&self) -> u64 {
         self.shared.underflows()
@@ -348,10 +348,11 @@ impl<T: Table> CatalogReader<T> {
         self.shared.installs()
     }
 
-    /// Sets the function that the apply calls right after an entry that begins an [audit](crate::audit), before
-    /// [`state`](Self::state) shows the entry. An [export](Self::export) begun during the call is of that entry.
+    /// Sets the function that is called right after an entry that begins an [audit](crate::audit), before
+    /// [`state`](Self::state) shows the entry. An [export](Self::export) begun during the call shows the state at that
+    /// entry.
     ///
-    /// The apply waits for the call, so read the export on another thread.
+    /// Applying waits for the function to return, so read the export on another thread.
     pub fn on_audit(&self, hook: Weak<dyn Fn() + Send + Sync>) {
         self.shared.on_audit(hook);
     }

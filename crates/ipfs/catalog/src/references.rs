@@ -1,4 +1,4 @@
-//! Named references, and the root of the mutable folders.
+//! Named references, and the MFS root.
 
 pub mod inline_record;
 pub mod reference;

@@ -1,13 +1,13 @@
-//! Shared holds: the recursive pins hold each vertex once, however many of them cover the vertex.
+//! Shared holds: the recursive pins hold each DAG node once, however many of them cover the DAG node.
 //!
-//! A [share](share::SharedHold) names the *referrers* of its vertex: the held parents, and the pins with that root. A new pin
-//! stops at subgraphs that are held as a whole, and a release stops at vertices with another referrer. So both cost only
-//! the difference between two versions of a graph.
+//! A [share](share::SharedHold) names the *referrers* of its DAG node: the held parents, and the pins with that root. A
+//! new pin stops at DAG nodes that are *whole*, meaning that their entire subgraph is held, and a release stops at DAG
+//! nodes with another referrer. So both cost only the difference between two versions of a DAG.
 //!
 //! These invariants hold between any two commands:
 //!
-//! 1. A held vertex is a referrer of each of its links.
-//! 2. All vertices below a whole vertex are held.
+//! 1. A held DAG node is a referrer of each of its links.
+//! 2. All DAG nodes below a whole DAG node are held.
 //! 3. A share without a referrer is on the frontier of a pin that is being released.
 //!
 //! Hashes can't form a cycle. If false links were recorded that do, the blocks of the cycle stay held after a release.

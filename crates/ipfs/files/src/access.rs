@@ -1,4 +1,4 @@
-//! The way to blocks: get, put and has, for many blocks at once.
+//! The trait for block access: get, put and has, for many blocks at once.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::memory_budget::MemoryBudget;
 /// Access to blocks, wherever the blocks are: in a cluster, in a node or in a store.
 ///
 /// Several calls run at a time, from any task. A call may be cancelled; a cancelled put may still be carried out. An
-/// implementation answers for every block, in the order given, and never returns unverified blocks.
+/// implementation returns a result for every block, in the order given, and never returns unverified blocks.
 #[async_trait]
 pub trait BlockAccess: Send + Sync {
     /// Puts blocks, durably. A block may occur twice.
@@ -48,13 +48,13 @@ pub trait BlockAccess: Send + Sync {
     }
 }
 
-/// Blocks that can't be reached or stored.
+/// An error in reading or storing blocks.
 #[derive(Clone, Debug, Error)]
 #[error("{attempt}")]
 pub struct AccessError {
     /// The attempted operation, such as `putting blocks`.
     pub attempt: &'static str,
-    /// The error of the implementation, for callers with knowledge of the implementation.
+    /// The implementation's own error, for callers that know the implementation.
     #[source]
     pub source: Cause,
 }
@@ -70,11 +70,11 @@ impl AccessError {
 #[derive(Clone, Debug)]
 pub struct StoreAccess(pub Arc<dyn BlockStore>);
 
-/// Accepts blocks and stores nothing, for the CIDs alone.
+/// Accepts blocks without storing them, for computing CIDs only.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HashOnly;
 
-/// A block with wrong bytes in the store.
+/// A stored block whose bytes don't match its multihash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the copy of block {multihash} is damaged")]
 pub struct DamagedBlock {

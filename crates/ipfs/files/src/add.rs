@@ -32,7 +32,7 @@ pub struct AddedFile {
     pub total_size: u64,
 }
 
-/// A file that wasn't added, or only in part.
+/// Why a file wasn't added, or was added only in part.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AddError {
@@ -60,7 +60,8 @@ pub async fn add<A: BlockAccess + ?Sized>(
     added.map_err(AddError::Read)
 }
 
-/// Adds a file beside others: small files share requests. The blocks are stored only when [`write()`] is done.
+/// Adds a file through a sink that other files use too, so that small files share requests. The blocks are stored only
+/// when [`write()`] is done.
 ///
 /// # Errors
 ///
@@ -73,7 +74,7 @@ pub async fn add_file(
     add_file_with(sink, file, profile.into(), Metadata::NONE).await
 }
 
-/// As [`add_file`], with further choices, and a mode and a time for the root.
+/// As [`add_file`], with more options, and a mode and a modification time for the root.
 ///
 /// # Errors
 ///
@@ -87,7 +88,7 @@ pub async fn add_file_with(
     add_file_naming(sink, file, unixfs_options, metadata, |_| {}).await
 }
 
-/// As [`add_file_with`]. `note` hears the name of each block.
+/// As [`add_file_with`]. `note` is called with the multihash of each block.
 pub(crate) async fn add_file_naming(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
@@ -143,7 +144,7 @@ pub(crate) async fn add_file_naming(
     Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })
 }
 
-/// Blocks, with the reservation that covers them until the sink does.
+/// Blocks, with the memory reservation that covers them until the sink has charged them.
 type ReservedBlocks = (Vec<NamedBlock>, MemoryReservation);
 
 fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, MemoryReservation)) -> ReservedBlocks {
@@ -152,7 +153,7 @@ fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, Mem
 
 async fn put(sink: &BlockSink, (blocks, mut reservation): ReservedBlocks, note: &mut impl FnMut(Multihash)) {
     for named in blocks {
-        // Released only after the sink has charged the block, so that no waiter takes its place.
+        // Released only after the sink has charged the block, so that no waiter gets the memory in between.
         let _reserved = reservation.split(named.block.bytes().len().min(reservation.bytes()));
         note(*named.block.multihash());
         sink.put(named.block).await;
@@ -160,15 +161,15 @@ async fn put(sink: &BlockSink, (blocks, mut reservation): ReservedBlocks, note: 
 }
 
 impl AddedFile {
-    /// The entry for a directory above.
+    /// The entry for this file in its parent directory.
     #[must_use]
     pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
     }
 }
 
-/// Processors hash eight chunks side by side.
+/// The CPU can hash eight chunks in parallel.
 const HASHED_AT_ONCE: usize = 8;
 
-/// Bounds the blocks in memory if chunks are tiny.
+/// Limits the number of blocks in memory if chunks are tiny.
 const STEP_CHUNKS_MAX: usize = 1024;

@@ -16,14 +16,14 @@ use crate::dag::step::Step;
 use crate::fetch::{FetchError, fetch};
 use crate::memory_budget::{MemoryBudget, MemoryReservation};
 
-/// A file that can't be read to the end. The bytes before are right.
+/// Why a file can't be read to the end. The bytes returned before the error are correct.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum CatError {
     /// A block is absent or unreadable.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The graph is no file.
+    /// The DAG isn't a valid file.
     #[error(transparent)]
     File(#[from] ReadFileError),
 }
@@ -71,7 +71,7 @@ struct CatState<'a, A> {
     /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
     held: MemoryReservation,
     reader: FileReader,
-    /// Bytes at hand, perhaps with an error behind.
+    /// The bytes that are ready for the caller, possibly followed by an error.
     ready: VecDeque<Result<Bytes, CatError>>,
     fetching: Option<FetchFuture<'a>>,
     /// Groups of announced blocks, each with its read-ahead.
@@ -109,7 +109,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         }
     }
 
-    /// Takes all bytes at hand, and begins to fetch the next blocks.
+    /// Collects all bytes that are available, and begins to fetch the next blocks.
     fn read(&mut self) {
         let mut pieces = Vec::new();
         let next = loop {
@@ -131,7 +131,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         self.held.resize(kept);
         match next {
             Ok(Some(cids)) => {
-                // Nothing competes with the first bytes.
+                // Read-ahead starts only once bytes are ready, so that it doesn't delay the first bytes.
                 if !self.ready.is_empty() && self.read_rate == ReadRate::Fast {
                     self.announce(&cids);
                 }
@@ -145,7 +145,8 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         }
     }
 
-    /// Fetches as many blocks as spare memory allows. Without any, it waits for one block, once all bytes are passed on.
+    /// Fetches as many blocks as spare memory allows. If there is none, waits for the memory of one block, after all
+    /// ready bytes have been passed on.
     fn begin_fetching(&mut self, mut cids: Vec<Cid>) {
         let access = self.access.clone();
         let spare = self.budget.spare();
@@ -182,7 +183,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         Some(if cid.codec() == Codec::RAW || size <= LEAF_BYTES_MAX { size } else { BRANCH_BYTES })
     }
 
-    /// Announces the blocks behind the `needed` ones, and ends the read-ahead of blocks that have been read.
+    /// Announces the blocks after the `needed` ones, and ends the read-ahead of blocks that have been read.
     fn announce(&mut self, needed: &[Cid]) {
         let mut upcoming: Vec<Multihash> =
             self.reader.upcoming().take(BLOCKS_ANNOUNCED).filter_map(Cid::multihash).copied().collect();
@@ -195,7 +196,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         }
     }
 
-    /// A request moves only when polled.
+    /// Polls the pending request, which makes progress only when polled.
     async fn go_on_fetching(&mut self) {
         if let Some(fetching) = &mut self.fetching
             && let Poll::Ready(fetched) = poll!(fetching)
@@ -211,16 +212,17 @@ async fn fetch_sized<A: BlockAccess>(access: &A, cids: &[Cid]) -> Result<(Vec<Bl
     Ok((blocks, bytes))
 }
 
-/// A dag-pb node above more file bytes than this is no leaf. No declared size makes a reader wait for more.
+/// A dag-pb node that covers more file bytes than this isn't a leaf. A reader never waits for more memory than this,
+/// whatever size a parent declares.
 const LEAF_BYTES_MAX: usize = 2 << 20;
 
 /// No node accepts longer blocks.
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
 
-/// About the longest node of links in the usual layouts.
+/// The approximate size of the largest inner node in the usual layouts.
 const BRANCH_BYTES: usize = 64 << 10;
 
-/// The most blocks of a request.
+/// The maximum number of blocks of a request.
 const BLOCKS_AHEAD: usize = 16;
 
 const BLOCKS_ANNOUNCED: usize = 4 * BLOCKS_AHEAD;

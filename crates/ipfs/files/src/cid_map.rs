@@ -1,4 +1,5 @@
-//! Numbers by CID, for walks of any size: the first ones in memory, and the others in temporary files.
+//! A map from CIDs to numbers for walks of any size. The first entries stay in memory, and the rest spill to temporary
+//! files.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -15,11 +16,11 @@ pub struct CidMap {
     first: BTreeMap<CidKey, u64>,
     budget: MemoryBudget,
     memory: MemoryReservation,
-    /// Only the last table takes keys. A full table stays as it is, and gets a larger successor.
+    /// Only the last table accepts new keys. A full table stays as it is, and gets a larger successor.
     tables: Vec<SpilledHashTable>,
 }
 
-/// The end of the SHA-256 hash of a CID. Zeros mark a free slot.
+/// The last bytes of the SHA-256 hash of a CID. Zeros mark a free slot.
 type CidKey = [u8; KEY_BYTES];
 
 /// A hash table of buckets with linear probing, at most half full. A slot is a key and its number.
@@ -147,13 +148,13 @@ const SLOT_BYTES: usize = KEY_BYTES + size_of::<u64>();
 const BUCKET_SLOTS: u64 = 8;
 const BUCKET_BYTES: usize = BUCKET_SLOTS as usize * SLOT_BYTES;
 
-/// A table has so many times the slots of the table before.
+/// Each table has this many times as many slots as the previous one.
 const GROWTH: u64 = 4;
 
 /// The memory of an entry, with its share of the tree.
 const ENTRY_BYTES: usize = 64;
 
-/// The entries that stay in memory even if the budget is used up, and the most that ever do.
+/// The number of entries that stay in memory even if the budget is used up, and the maximum number in memory.
 const ENTRIES_MIN: usize = 1 << 10;
 const ENTRIES_MAX: usize = 1 << 18;
 

@@ -2,8 +2,6 @@
 //!
 //! The caller supplies bytes and blocks, and performs the reads and writes that these types request. They therefore
 //! work with any store, network and runtime.
-//!
-//! Layer 1, built on `blockraft-blocks`.
 
 pub mod car;
 pub mod chunker;

@@ -10,14 +10,15 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
 
-/// Runs `work`, which decodes or encodes `cost` bytes: in place if they are few, and otherwise on a blocking thread.
+/// Runs `work`, which decodes or encodes `cost` bytes: on the calling thread if they are few, and otherwise on a
+/// blocking thread.
 ///
 /// A decoded value takes many times the memory of its block. The limit on concurrent work bounds that memory, provided
 /// that `work` drops the value and returns something smaller.
 pub async fn decode_aside<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
     let Some(runtime) = runtime().filter(|_| cost > SHORT_BYTES_MAX) else { return work() };
     let (mut sender, receiver) = oneshot::channel();
-    // A task of its own: a response whose client stalls isn't polled, and would keep its permits.
+    // Runs as a separate task, because a response whose client stalls isn't polled, and would keep its permits.
     runtime.spawn(async move {
         let permits = DECODING.acquire_many(cost.clamp(COST_MIN, COST_MAX) as u32);
         let permits = match select(pin!(permits), pin!(sender.closed())).await {
@@ -50,7 +51,7 @@ pub fn decoding_cost(codec: Codec, block: &[u8]) -> usize {
     }
 }
 
-/// The process decodes so many bytes at a time, or one larger block.
+/// The process decodes this many bytes at a time, or one larger block.
 const COST_MAX: usize = 2 << 20;
 
 /// Limits the work to eight threads.

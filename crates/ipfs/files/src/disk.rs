@@ -1,4 +1,4 @@
-//! Adds files and folders from the disk, and restores them. Needs a Tokio runtime.
+//! Adds files and directories from the disk, and restores them. Needs a Tokio runtime.
 //!
 //! ```
 //! use std::error::Error;

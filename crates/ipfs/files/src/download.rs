@@ -1,4 +1,4 @@
-//! Bytes for a client that may be slow: a blocked download gives its blocks back, and reads them again later.
+//! Streams bytes to a client that may be slow. A blocked download releases its blocks, and reads them again later.
 
 use std::ops::Range;
 
@@ -19,7 +19,7 @@ pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: R
     FileDownload::new(access, root, range).into_stream()
 }
 
-/// As [`download`], but begins with `opened`, an access that holds blocks, and gives that back too.
+/// As [`download`], but begins with `opened`, an access that holds blocks, and releases that too.
 pub fn download_opened<A, B>(opened: B, access: A, root: Cid, range: Range<u64>) -> PieceStream
 where
     A: BlockAccess + Clone + 'static,
@@ -48,13 +48,13 @@ struct FileDownload<A> {
     root: Cid,
     /// The bytes that the caller hasn't taken.
     range: Range<u64>,
-    /// The first of them, and when they were read.
+    /// The first bytes of `range`, and when they were read.
     piece: Bytes,
     read_at: Instant,
-    /// The bytes behind `piece`; `None` at first, and after a release.
+    /// The bytes after `piece`; `None` at first, and after a release.
     later: Option<PieceStream>,
     read_rate: ReadRate,
-    /// The bytes of the blocks in a row that a slow client has taken quickly.
+    /// The total size of the consecutive blocks that a slow client has taken quickly.
     quick_bytes: usize,
     permit: Option<OwnedSemaphorePermit>,
 }

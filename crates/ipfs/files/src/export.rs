@@ -1,4 +1,4 @@
-//! Writes a graph as a CAR file of version 1, depth first.
+//! Writes a DAG as a CAR file of version 1, depth first.
 
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub use crate::walk::BlockRecord;
 use crate::walk::{VisitError, WalkDriver, parking};
 use crate::writing::WriteProgress;
 
-/// A finished file.
+/// A summary of a finished CAR export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExportSummary {
     /// Blocks in the file.
@@ -30,14 +30,14 @@ pub struct ExportSummary {
     pub bytes: u64,
 }
 
-/// An export without an end: the file is incomplete.
+/// Why an export failed. The file is incomplete.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ExportError {
-    /// A block of the graph is absent.
+    /// A block of the DAG is absent.
     #[error("the DAG is incomplete")]
     Absent(#[source] AbsentBlock),
-    /// The graph can't be read.
+    /// The DAG can't be read.
     #[error(transparent)]
     Visit(#[from] VisitError),
     /// The file can't be written.
@@ -48,14 +48,14 @@ pub enum ExportError {
     Record(#[source] io::Error),
 }
 
-/// Writes all that `roots` lead to, each CID once, as Kubo does. Equal graphs give equal files.
+/// Writes all blocks reachable from `roots`, each CID once, as Kubo does. Equal DAGs give equal files.
 ///
-/// `file` gets small pieces: a buffer helps. Blocks of codecs with unknown links count as blocks without links.
-/// The default limits of a walk hold: 4 million blocks, and about 4 MiB of links in each. [`export_large`] has neither.
+/// `file` gets small writes, so it should be buffered. Blocks with unknown codecs count as blocks without links. The
+/// default limits of a walk hold: 4 million blocks, and about 4 MiB of links in each. [`export_large`] has neither.
 ///
 /// # Errors
 ///
-/// [`ExportError`]; the bytes so far are no whole file.
+/// [`ExportError`]; the bytes so far aren't a complete file.
 pub async fn export<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
@@ -65,13 +65,14 @@ pub async fn export<A: BlockAccess + Clone>(
     write_dag(access, roots, file, LinksLimits::WIDE, None, watch).await
 }
 
-/// Writes the same file as [`export()`], for any number of blocks: the empty `record` takes the place of memory.
+/// Writes the same file as [`export()`], for any number of blocks. The written CIDs are tracked in `record`, which must
+/// be empty, instead of in memory.
 ///
-/// If thousands of links wait for their turn, they are kept in a temporary file.
+/// If thousands of links are pending, they are kept in a temporary file.
 ///
 /// # Errors
 ///
-/// [`ExportError`]; the bytes so far are no whole file.
+/// [`ExportError`]; the bytes so far aren't a complete file.
 pub async fn export_large<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
@@ -154,5 +155,5 @@ async fn write_dag<A: BlockAccess + Clone>(
     Ok(ExportSummary { blocks: done.blocks, bytes: encoder.offset() })
 }
 
-/// The most blocks in flight.
+/// The maximum number of blocks in flight.
 const BLOCKS_AHEAD: usize = 64;

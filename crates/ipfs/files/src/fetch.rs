@@ -6,7 +6,7 @@ use thiserror::Error;
 use crate::access::{AccessError, BlockAccess};
 use crate::dag::step::Step;
 
-/// A needed block that can't be had.
+/// Why a needed block couldn't be fetched.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum FetchError {
@@ -26,9 +26,9 @@ pub struct AbsentBlock {
     pub cid: Cid,
 }
 
-/// Fetches the blocks of `cids`. Reads ask for blocks with a multihash only.
+/// Fetches the blocks of `cids`. Readers never ask for identity CIDs.
 ///
-/// The first block is the urgent one: a later block may be absent and comes to light in its turn.
+/// Only the first block must be present. A later block that is absent is reported once the read needs it.
 pub(crate) async fn fetch<A: BlockAccess + ?Sized>(access: &A, cids: &[Cid]) -> Result<Vec<Block>, FetchError> {
     let names: Vec<Multihash> = cids.iter().filter_map(|cid| cid.multihash().copied()).collect();
     let blocks = access.get_blocks(&names).await?;

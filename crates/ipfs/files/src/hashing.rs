@@ -14,24 +14,24 @@ use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 
 /// The hash jobs of one upload. Results keep the order of the jobs.
 ///
-/// An upload reads ahead only while the budget covers all its jobs. It never waits for the budget: without a share, it
-/// reads and hashes in turns.
+/// An upload reads ahead only while the budget covers all its jobs. It never waits for the budget: without a share of
+/// it, the upload alternates between reading and hashing.
 pub(crate) struct HashQueue<T> {
     budget: &'static Semaphore,
     jobs: FuturesOrdered<BoxFuture<'static, T>>,
-    /// One for each job, except perhaps the last.
+    /// One read-ahead permit for each job, except perhaps the last.
     permits: VecDeque<SemaphorePermit<'static>>,
     last_bytes: u32,
 }
 
-/// What an upload has to handle next.
+/// The next event that an upload has to handle.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum UploadEvent<T, P> {
     Hashed(T),
     Read(P),
 }
 
-/// The input of a job.
+/// The size of a job's input.
 #[derive(Clone, Copy)]
 pub(crate) struct HashJobSize {
     pub(crate) bytes: usize,

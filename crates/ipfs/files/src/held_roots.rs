@@ -22,7 +22,7 @@ struct HeldRoot {
     block: Block,
     /// Further copies in the file.
     repeated: u64,
-    /// The absent blocks below, held roots among them; `None` if unknown.
+    /// The absent blocks below this root, including held-back roots; `None` if unknown.
     lacks: Option<Vec<Multihash>>,
 }
 
@@ -49,9 +49,9 @@ impl HeldRoots {
         None
     }
 
-    /// Puts the blocks one after the other, each behind the roots in its graph.
+    /// Puts the blocks one after the other, each after the other roots that its DAG contains.
     ///
-    /// A file may have its blocks in any order, so the stored graphs tell which root is below which.
+    /// A file may have its blocks in any order, so the stored DAGs tell which root is below which.
     pub(crate) async fn put<A: BlockAccess + ?Sized>(
         mut self,
         access: &A,
@@ -71,7 +71,8 @@ impl HeldRoots {
         Ok(written)
     }
 
-    /// Takes a root without a held root below. Roots with unknown graphs follow, from the end of the file to its beginning.
+    /// Takes a root without a held root below. Roots with unknown DAGs follow, from the end of the file to its
+    /// beginning.
     fn take_innermost(&mut self) -> Option<HeldRoot> {
         let is_held = |name: &Multihash| self.held.iter().any(|held| held.block.multihash() == name);
         let is_ready = |held: &HeldRoot| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
@@ -83,7 +84,7 @@ impl HeldRoots {
     }
 }
 
-/// The absent blocks below the block of a root; `None` if the graph is unreadable or too large for the search.
+/// The absent blocks below the block of a root; `None` if the DAG is unreadable or too large for the search.
 async fn absent_below<A: BlockAccess + ?Sized>(
     access: &A,
     block: &Block,
@@ -104,8 +105,8 @@ async fn absent_below<A: BlockAccess + ?Sized>(
     }
 }
 
-/// The most blocks that are read below a root: a bound on the memory.
+/// The maximum number of blocks that are read below a root, which limits memory use.
 const SEARCHED_MAX: usize = 1 << 18;
 
-/// The most blocks held back: a bound on the memory.
+/// The maximum number of root blocks held back, which limits memory use.
 const ROOTS_MAX: usize = 16;

@@ -17,23 +17,24 @@ use crate::writing::{BlockSink, WriteProgress, Written, write};
 /// The result of an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportSummary {
-    /// The roots named by the file. [`missing`](crate::missing()) tells whether the graphs are whole.
+    /// The roots named by the file. [`missing`](crate::missing()) tells whether the DAGs are complete.
     pub roots: Vec<Cid>,
     /// The blocks.
     pub written: Written,
 }
 
-/// A file that wasn't imported to the end. The blocks before a fault of the file are stored, but for the first 16 roots.
+/// Why a CAR file wasn't imported to the end. The blocks before an error in the file are stored, except for the first
+/// 16 roots.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ImportError {
     /// The file can't be read from the disk or network.
     #[error("reading the CAR file")]
     Read(#[source] io::Error),
-    /// The bytes are no whole CAR file.
+    /// The bytes aren't a complete, valid CAR file.
     #[error(transparent)]
     Car(#[from] CarError),
-    /// A block has other bytes than its name says.
+    /// A block's bytes don't match its CID.
     #[error(transparent)]
     Verify(#[from] VerifySectionError),
     /// The blocks can't be put.
@@ -41,13 +42,15 @@ pub enum ImportError {
     Access(#[from] AccessError),
 }
 
-/// Puts all blocks of `file`, in constant memory: many small blocks share a request, and blocks are hashed side by side.
+/// Puts all blocks of `file`, in constant memory: many small blocks share a request, and blocks are hashed in parallel.
 ///
-/// The blocks of the first 16 roots are put last, when all other blocks are stored. An import that breaks off before adds
-/// none of these roots. Of several roots, the inner ones are put first: their graphs are read back to find the order.
+/// The blocks of the first 16 roots are put last, when all other blocks are stored. An import that is interrupted
+/// before then adds none of these roots. Of several roots, the inner ones are put first: their DAGs are read back to
+/// find the order.
 ///
-/// An import that broke off is repeated as a whole. Whoever holds the blocks can then answer by name, without the bytes:
-/// `blockraft-client` asks a cluster so as soon as most blocks of a put were present.
+/// An interrupted import is repeated from the start. The store can then confirm present blocks by multihash, without
+/// receiving the bytes: `blockraft-client` switches to asking a cluster that way as soon as most blocks of a put were
+/// present.
 ///
 /// # Errors
 ///
@@ -99,7 +102,7 @@ async fn read(
             }
             Err(error) => break Err(ImportError::Read(error)),
         }
-        // A piece bounds the sections: at most the piece, and a section that began before.
+        // This list is limited in size: it holds the sections of one piece, and one section that began earlier.
         let mut sections: Vec<CarSection> = Vec::new();
         let decoded = loop {
             match decoder.next_item() {
@@ -132,7 +135,8 @@ async fn read(
     Ok((roots, held))
 }
 
-/// The most bytes that are charged for an incomplete section. The decoder skips padding and indexes of any length.
+/// The maximum number of bytes that are charged for an incomplete section. The decoder skips padding and indexes of any
+/// length.
 const PARTIAL_BYTES_MAX: u64 = 4 << 20;
 
 /// The blocks before the first corrupt section, and the error of that section.

@@ -1,7 +1,7 @@
 //! Streams files, directories and CAR files to and from any IPLD block store, in bounded memory.
 //!
-//! `blockraft-graph` determines which blocks make up a file and which blocks a read needs. This crate performs the I/O,
-//! with batched and concurrent requests.
+//! The `dag` module determines which blocks make up a file and which blocks a read needs. The rest of this crate
+//! performs the I/O, with batched and concurrent requests.
 //!
 //! ```text
 //!   add · import                 cat · list · resolve · missing · export
@@ -13,8 +13,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 2, built on `blockraft-graph`. The cluster client implements [`BlockAccess`], and [`StoreAccess`] adapts a
-//! local block store.
+//! Built on `blockraft-blocks`. The cluster client implements [`BlockAccess`], and [`StoreAccess`] adapts a local block
+//! store.
 //!
 //! # Example
 //!

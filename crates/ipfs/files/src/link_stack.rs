@@ -10,7 +10,7 @@ use crate::spill_file::SpillFile;
 /// A stack of any height, with two chunks of it in memory.
 #[derive(Debug, Default)]
 pub struct LinkStack {
-    /// Links as bytes: the CID, the name, and then the length of each and the number.
+    /// The top chunk. Each link is encoded as its CID and name, followed by their lengths and the number.
     top: Vec<u8>,
     /// The chunk below. With it, alternating pushes and pops don't reach the file each time.
     below: Vec<u8>,

@@ -12,19 +12,19 @@ use crate::decoding::decode_aside;
 use crate::fetch::{FetchError, fetch};
 use crate::memory_budget::MemoryReservation;
 
-/// A directory that can't be listed to the end.
+/// Why a directory can't be listed to the end.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum ListError {
     /// A block is absent or unreadable.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The graph is no directory.
+    /// The DAG isn't a valid directory.
     #[error(transparent)]
     Directory(#[from] ReadDirectoryError),
 }
 
-/// Lists `directory`: by name if plain, by the hashes of the names if sharded. Names come from outside:
+/// Lists `directory`: by name if plain, by the hashes of the names if sharded. Names are untrusted:
 /// [`is_safe_name`](crate::dag::entry::is_safe_name) tells whether a file can have a name.
 pub fn list<'a, A: BlockAccess + 'a>(
     access: A,
@@ -64,8 +64,8 @@ async fn next_entry<A: BlockAccess>(
     }
 }
 
-/// A block and its entries take about so many times the length of the block.
+/// A block and its entries take about this many times the length of the block.
 const MEMORY_PER_BYTE: usize = 5;
 
-/// The most blocks of a request.
+/// The maximum number of blocks of a request.
 const BLOCKS_AHEAD: usize = 16;

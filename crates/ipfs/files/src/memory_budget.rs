@@ -14,8 +14,8 @@ use tokio::time::{Instant, timeout};
 /// A limit for the bytes that transfers hold in memory together. Clones share it. The default has no limit.
 ///
 /// A transfer [waits](Self::reserve) for the one block that it needs to continue. It only [tries](Self::try_reserve) to
-/// reserve anything else. While it waits for its client, it [parks](Self::park) what it holds, and the budget takes that
-/// back if memory is short.
+/// reserve anything else. While it waits for its client, it [parks](Self::park) the data that it holds, and the budget
+/// reclaims that memory if memory is short.
 ///
 /// | Part | Limit |
 /// |---|---|
@@ -44,7 +44,7 @@ pub struct ReclaimableValue<T> {
     ticket: Option<ReclaimKey>,
 }
 
-/// Since when a value has waited, and a unique number.
+/// The time at which a value began to wait, and a unique number.
 type ReclaimKey = (Instant, u64);
 
 struct ReleaseCallback(Box<dyn FnOnce() + Send>);
@@ -72,7 +72,7 @@ struct BudgetState {
     /// Bytes allowed beyond `total` since a stall.
     overdraft: usize,
     waiters: VecDeque<(usize, oneshot::Sender<MemoryReservation>)>,
-    /// When the queue last formed or moved.
+    /// When the queue of waiters last became non-empty or advanced.
     moved: Option<Instant>,
 }
 
@@ -113,9 +113,9 @@ impl MemoryBudget {
 
     /// Reserves bytes that a transfer can't continue without, and waits for them in arrival order. Cancel safe.
     ///
-    /// Small amounts never wait: the number of requests limits them. If the queue doesn't move for a second, the holders
-    /// are stalled with bytes that can't be read again, such as parts of uploads. The limit then rises just enough for the
-    /// first waiter until they let go, so every wait ends.
+    /// Small amounts never wait: the number of requests limits them. If the queue doesn't move for a second, the
+    /// holders are stalled with bytes that can't be read again, such as parts of uploads. The limit then rises just
+    /// enough for the first waiter until they release their bytes, so every wait ends.
     pub async fn reserve(&self, bytes: usize) -> MemoryReservation {
         if let Some(reservation) = self.reserve_now(bytes) {
             return reservation;
@@ -148,7 +148,7 @@ impl MemoryBudget {
         self.reserve_if(bytes, |state| bytes <= state.spare())
     }
 
-    /// The most bytes that [`try_reserve`](Self::try_reserve) would grant now.
+    /// The maximum number of bytes that [`try_reserve`](Self::try_reserve) would grant now.
     #[must_use]
     pub fn spare(&self) -> usize {
         self.reclaim();
@@ -160,13 +160,13 @@ impl MemoryBudget {
         self.charge_to(MemoryCategory::Blocks, bytes)
     }
 
-    /// Counts bytes that stay in memory for as long as a client likes. The caller limits their total.
+    /// Counts bytes that stay in memory for a time that the client controls. The caller limits their total.
     pub fn charge_buffer(&self, bytes: usize) -> MemoryReservation {
         self.charge_to(MemoryCategory::Buffers, bytes)
     }
 
-    /// Keeps `value`, which has waited for a client `since` then. If that takes long while memory is short, another
-    /// task calls `release`, which must neither block nor reserve memory.
+    /// Parks `value`, which has been waiting for a client from the time `since`. If the wait is long while memory is
+    /// short, another task calls `release`, which must neither block nor reserve memory.
     pub fn park<T: Send + 'static>(&self, value: T, since: Instant, release: fn(&mut T)) -> ReclaimableValue<T> {
         let value = Arc::new(Mutex::new(Some(value)));
         let ticket = self.0.as_ref().map(|state| {
@@ -194,7 +194,7 @@ impl MemoryBudget {
         is_allowed.then(|| self.charge_to(MemoryCategory::Lent, bytes))
     }
 
-    /// While memory is short, slow transfers take turns at reading their blocks again. That limits their memory and
+    /// While memory is short, slow transfers need a permit to read their blocks again. That limits their memory and
     /// their CPU time.
     pub(crate) async fn reread_permit(&self) -> Option<OwnedSemaphorePermit> {
         let state = self.0.as_ref()?;
@@ -278,7 +278,7 @@ impl MemoryBudget {
     }
 }
 
-// No code of the caller runs under the lock.
+// No caller's code runs under the lock, so a panic can't leave the state half changed.
 impl UnwindSafe for MemoryBudget {}
 impl RefUnwindSafe for MemoryBudget {}
 
@@ -299,7 +299,7 @@ impl BudgetState {
         self.read_ahead_max().saturating_sub(self.used)
     }
 
-    /// Half of the memory for read-ahead is kept free for fast transfers.
+    /// Whether memory is short. Half of the memory for read-ahead is kept free for fast transfers.
     fn is_short(&self) -> bool {
         self.used > self.read_ahead_max() / 2
     }
@@ -366,7 +366,7 @@ impl MemoryReservation {
         }
     }
 
-    /// Parks bytes that can't be read again. If the client is slow, they count as buffers, as far as those have space,
+    /// Parks bytes that can't be read again. If the client is slow, they count as buffers, up to the limit for buffers,
     /// and so leave read-ahead to other transfers.
     pub fn park(self) -> ReclaimableValue<Self> {
         let budget = self.budget.clone();
@@ -386,7 +386,8 @@ impl MemoryReservation {
         self.bytes += std::mem::take(&mut other.bytes);
     }
 
-    /// Moves `bytes` into a reservation of their own. What this one lacks is [charged](MemoryBudget::charge).
+    /// Moves `bytes` into a reservation of their own. Any shortfall in this reservation is
+    /// [charged](MemoryBudget::charge).
     pub fn split(&mut self, bytes: usize) -> Self {
         let mut part = Self { budget: self.budget.clone(), bytes: bytes.min(self.bytes), account: self.account };
         self.bytes -= part.bytes;

@@ -1,6 +1,8 @@
-//! Mutable folders, as `ipfs files` has them: each change makes a new root, and costs only the blocks along its path.
+//! MFS (the Mutable File System, `ipfs files`). Each change produces a new root, and rewrites only the blocks along its
+//! path.
 //!
-//! The module knows no cluster. A [`MfsDraft`] turns a root and a [`Change`] into a new root, and the caller publishes that root.
+//! The module doesn't depend on a cluster. An [`MfsDraft`] turns a root and a [`Change`] into a new root, and the
+//! caller publishes that root.
 //!
 //! ```
 //! use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Finds the blocks that a graph lacks.
+//! Finds the blocks that a DAG lacks.
 
 use std::collections::BTreeSet;
 
@@ -9,27 +9,29 @@ use thiserror::Error;
 use crate::access::{AccessError, BlockAccess};
 use crate::dag::links::{LinksError, LinksLimits, links};
 
-/// The blocks of a graph, present and missing.
+/// The blocks of a DAG, present and missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BlockAvailability {
-    /// Blocks that are present. In a large graph, a leaf with several links to it may count several times.
+    /// Blocks that are present. In a large DAG, a leaf with several links to it may count several times.
     pub present: u64,
-    /// Linked blocks that are absent, up to [`missing_max`](MissingLimits::missing_max). Without any, the graph is whole.
+    /// Linked blocks that are absent, up to [`missing_max`](MissingLimits::missing_max). If there are none, the DAG is
+    /// complete.
     pub missing: Vec<Cid>,
 }
 
 /// Budgets of a search for missing blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingLimits {
-    /// The most blocks to read. The search remembers each: about 100 bytes. Leaves (raw, cbor, json) don't count.
+    /// The maximum number of blocks to read. The search remembers each: about 100 bytes. Leaves (raw, cbor, json) don't
+    /// count.
     pub blocks_max: usize,
-    /// The search ends with so many missing blocks.
+    /// The search ends with this many missing blocks.
     pub missing_max: usize,
     /// Limits on the links of each block.
     pub links: LinksLimits,
 }
 
-/// A search without an answer.
+/// Why a search for missing blocks failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum MissingError {
@@ -41,10 +43,10 @@ pub enum MissingError {
     Links {
         /// The block.
         cid: Box<Cid>,
-        /// The fault.
+        /// The cause.
         source: LinksError,
     },
-    /// The graph has too many blocks.
+    /// The DAG has too many blocks.
     #[error("the DAG has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
     TooLarge {
         /// The limit.
@@ -54,7 +56,7 @@ pub enum MissingError {
 
 /// Looks for all blocks that `roots` lead to.
 ///
-/// Only blocks with links are read. Raw blocks, nearly all bytes of files, are asked for by name.
+/// Only blocks with links are read. Raw blocks, which hold nearly all file bytes, are only checked for presence.
 ///
 /// # Errors
 ///
@@ -76,10 +78,10 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     }
     let mut found = BlockAvailability::default();
     while found.missing.len() < limits.missing_max {
-        // Nodes give leaves faster than leaves are looked for, so nodes wait while leaves pile up.
+        // Inner nodes yield leaves faster than leaves can be checked, so no nodes are read while leaves pile up.
         let are_piled_up = search.leaves.len() >= 2 * LEAVES_AT_ONCE;
         let nodes = if are_piled_up { Vec::new() } else { last(&mut search.nodes, NODES_AT_ONCE) };
-        // Leaves wait for company while nodes lead to more.
+        // While inner nodes may yield more leaves, wait for a full batch of them.
         let are_due = nodes.is_empty() || search.leaves.len() >= LEAVES_AT_ONCE;
         let leaves = if are_due { last(&mut search.leaves, LEAVES_AT_ONCE) } else { Vec::new() };
         if nodes.is_empty() && leaves.is_empty() {
@@ -117,7 +119,7 @@ struct MissingBlockSearch {
     limits: MissingLimits,
     /// All nodes so far.
     seen: BTreeSet<(Multihash, Codec)>,
-    /// A forgotten leaf costs one more question, whereas a forgotten node would cost its whole graph.
+    /// A forgotten leaf costs one more presence check, whereas a forgotten node would cost its whole DAG.
     recent_leaves: BTreeSet<(Multihash, Codec)>,
     /// Blocks with links.
     nodes: Vec<Cid>,
@@ -183,11 +185,11 @@ impl Default for MissingLimits {
     }
 }
 
-/// The most blocks that are read at a time.
+/// The maximum number of blocks that are read at a time.
 const NODES_AT_ONCE: usize = 32;
 
-/// The most blocks that are asked for by name at a time.
+/// The maximum number of blocks whose presence is checked at a time.
 const LEAVES_AT_ONCE: usize = 1_024;
 
-/// The most leaves that are remembered.
+/// The maximum number of leaves that are remembered.
 const RECENT_LEAVES_MAX: usize = 16_384;

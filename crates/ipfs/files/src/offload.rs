@@ -16,12 +16,13 @@ pub fn set_works_in_place(in_place: bool) {
     WORKS_IN_PLACE.set(in_place);
 }
 
-/// The runtime for long work; `None` if it runs in place.
+/// The runtime for long work; `None` if the work runs on the calling thread.
 pub(crate) fn runtime() -> Option<Handle> {
     Handle::try_current().ok().filter(|_| !WORKS_IN_PLACE.get())
 }
 
-/// Runs `work` on a blocking thread, or in place outside of a Tokio runtime. Cancellation doesn't stop the work.
+/// Runs `work` on a blocking thread, or on the calling thread outside of a Tokio runtime. Cancellation doesn't stop the
+/// work.
 pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let Some(runtime) = runtime() else { return work() };
     match runtime.spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
@@ -32,13 +33,13 @@ pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send +
     }
 }
 
-/// As [`offload`], but short work runs in place: a change of threads would cost more than the work.
+/// As [`offload`], but short work runs on the calling thread, because switching threads would cost more than the work.
 pub(crate) async fn offload_if<T: Send + 'static>(is_long: bool, work: impl FnOnce() -> T + Send + 'static) -> T {
     if is_long { offload(work).await } else { work() }
 }
 
-/// The most bytes of short work.
+/// Work on at most this many bytes counts as short.
 pub(crate) const SHORT_BYTES_MAX: usize = 32 << 10;
 
-/// The most blocks of short work.
+/// Work on at most this many blocks counts as short.
 pub(crate) const SHORT_BLOCKS_MAX: usize = 16;

@@ -1,4 +1,5 @@
-//! Import, write, pin: the order that keeps new and found blocks from collection.
+//! Opens an import, writes blocks, then pins them. This order protects new and already present blocks from garbage
+//! collection.
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
@@ -38,7 +39,7 @@ pub trait PinTarget: Send + Sync {
 ///
 /// # Errors
 ///
-/// The error of `write`, or the first error of the keeper. Pins that were set until then stay.
+/// The error of `write`, or the first error of the `PinTarget`. Pins that were set until then stay.
 pub async fn keep<K, T, E>(
     pin_target: K,
     options: &K::Options,

@@ -12,14 +12,14 @@ use crate::dag::unixfs::UnixFsKind;
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};
 
-/// A path that can't be followed to the end.
+/// Why a path can't be followed to the end.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum ResolvePathError {
     /// A block on the way is absent or unreadable.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// The path leads nowhere.
+    /// The path can't be resolved.
     #[error(transparent)]
     Path(#[from] ResolveError),
 }
@@ -36,12 +36,12 @@ pub enum Content {
     Directory,
     /// A symbolic link.
     Symlink {
-        /// The target from outside: may lead anywhere.
+        /// The link's target, which is untrusted and may point anywhere.
         target: Bytes,
     },
 }
 
-/// A root without known content.
+/// Why a root can't be opened as a file, directory or symlink.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -74,7 +74,7 @@ pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> 
 ///
 /// # Errors
 ///
-/// [`OpenError`] if the root is absent, or no UnixFS.
+/// [`OpenError`] if the root is absent, or isn't UnixFS.
 pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Content, OpenError> {
     Ok(open_with_metadata(access, cid).await?.0)
 }

@@ -1,4 +1,4 @@
-//! Folders from paths in any order. Names are bytes.
+//! Builds directory trees from paths in any order. Names are bytes.
 
 mod added;
 mod builder;

@@ -1,4 +1,4 @@
-//! The blocks of a graph as a stream, depth first.
+//! The blocks of a DAG as a stream, depth first.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -18,7 +18,7 @@ use crate::decoding::{decode_aside, decoding_cost};
 use crate::link_stack::LinkStack;
 use crate::memory_budget::MemoryReservation;
 
-/// A walk that ended early.
+/// Why a walk ended early.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum VisitError {
@@ -37,7 +37,8 @@ fn record_failed(error: io::Error) -> VisitError {
     VisitError::Record(Arc::new(error))
 }
 
-/// Visits all that `roots` lead to, in the order of the links. Blocks are fetched ahead, within the bounds of `options`.
+/// Visits all blocks reachable from `roots`, in the order of the links. Blocks are fetched ahead, within the limits of
+/// `options`.
 pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     access: A,
     roots: Vec<Cid>,
@@ -53,7 +54,7 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     Box::pin(stream::unfold(Some(WalkDriver::new(access, DagWalk::new(roots, options))), next).fuse())
 }
 
-/// As [`visits`], with temporary files in place of memory. Visits come without their links, and the caller charges their
+/// As [`visits`], with temporary files instead of memory. Visits come without their links, and the caller charges their
 /// blocks. Between two visits, the budget can take back the blocks that were read ahead.
 #[doc(hidden)]
 pub fn visits_large<A: BlockAccess + Clone + 'static>(
@@ -114,7 +115,7 @@ pub(crate) struct WalkDriver<'a, A> {
     access: A,
     walk: DagWalk,
     fetching: FuturesUnordered<BoxFuture<'a, FetchResult>>,
-    /// The pending links behind those of `walk`; `None` if all stay in memory.
+    /// The pending links after those of `walk`; `None` if all stay in memory.
     spilled: Option<LinkStack>,
     /// The visits since `walk` last forgot them.
     remembered: usize,
@@ -166,7 +167,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         self.finish(visit).await
     }
 
-    /// The next visit of a CID that is new to `record`, which takes the place of the walk's memory.
+    /// The next visit of a CID that isn't in `record` yet. `record` replaces the walk's own set of visited CIDs.
     pub(crate) async fn next_new(&mut self, record: &mut dyn BlockRecord) -> Result<Option<WalkVisit>, VisitError> {
         loop {
             let visit = self.advance().await?;
@@ -188,7 +189,8 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     async fn advance(&mut self) -> Result<Option<WalkVisit>, VisitError> {
         loop {
             self.unspill().map_err(record_failed)?;
-            // Requests move only when polled: all of them go on while the caller uses the visits.
+            // Requests make progress only when polled, so poll all of them to keep them running while the caller uses
+            // the visits.
             while let Poll::Ready(Some(fetched)) = poll!(self.fetching.next()) {
                 self.take(fetched)?;
             }
@@ -293,14 +295,15 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
 /// The visits without read-ahead after a release.
 const SLOW_VISITS: usize = 32;
 
-/// The most blocks of a request.
+/// The maximum number of blocks of a request.
 const REQUEST_BLOCKS_MAX: usize = 16;
 
 /// A block is expected to be as long as the longest so far, and at least as long as a default chunk.
 const BLOCK_BYTES_MIN: usize = 256 << 10;
 
-/// The most visits in memory beside a [`BlockRecord`]. A link to a forgotten block costs one more read.
+/// The maximum number of visits kept in memory when the walk also has a [`BlockRecord`]. A link to a forgotten block
+/// costs one more read.
 const REMEMBERED_MAX: usize = 8_192;
 
-/// The most pending links in memory beside a [`LinkStack`].
+/// The most pending links kept in memory when the walk also has a [`LinkStack`].
 const PENDING_MAX: usize = 8_192;

@@ -55,10 +55,10 @@ struct PendingBlocks {
     bytes: usize,
 }
 
-/// Runs `produce`, and puts all blocks from the sink. `watch` hears of progress after each confirmed request.
+/// Runs `produce`, and puts all blocks from the sink. `watch` is called with the progress after each confirmed request.
 ///
 /// The sink makes a fast producer wait, so memory holds at most 18 batches of 1 MiB, or of a single longer block. A
-/// batch leaves as soon as a request is free, and grows while all requests are busy.
+/// batch is sent as soon as a request is free, and grows while all requests are busy.
 ///
 /// If `produce` fails, the blocks before the failure are stored all the same, and a repetition is cheap.
 ///
@@ -85,7 +85,7 @@ where
         let produced = producing.await;
         let rest = take(&batch);
         if !rest.is_empty() {
-            // Without a receiver a put has failed, and the failure is the result.
+            // If the receiver is gone, a put has failed, and that failure becomes the result.
             let _failed = sender.send(rest).await;
         }
         Ok(produced)
@@ -126,7 +126,7 @@ impl BlockSink {
     }
 
     async fn send_batch(&self) {
-        // The place comes first: a cancelled wait must not lose blocks.
+        // Reserve the channel slot first, so that a cancelled wait loses no blocks.
         let Ok(permit) = self.batches.reserve().await else { return };
         let blocks = take(&self.batch);
         if !blocks.is_empty() {
@@ -202,13 +202,13 @@ pub(crate) async fn put<A: BlockAccess + ?Sized>(access: &A, blocks: Vec<Block>)
     Ok(Written { created, present: outcomes.len() as u64 - created, bytes })
 }
 
-/// So many bytes may stay unconfirmed when memory is short, so that small files still share requests.
+/// This many bytes may stay unconfirmed when memory is short, so that small files still share requests.
 const DRAINED_BYTES_MAX: usize = 64 << 10;
 
-/// A batch is full with so many bytes, so the last block may exceed the limit.
+/// A batch is full with this many bytes, so the last block may exceed the limit.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// A batch is full with so many blocks.
+/// A batch is full with this many blocks.
 const BATCH_BLOCKS_MAX: usize = 256;
 
 /// The most put requests under way.

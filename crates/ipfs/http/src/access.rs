@@ -36,7 +36,7 @@ mod authorization;
 pub(crate) mod first_token;
 mod host_check;
 
-/// The clients that may use routes, beside the local programs of a cluster that has never had a token.
+/// The clients that may use a group of routes, in addition to local programs if the cluster has never had a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RouteAudience {
     /// All clients.
@@ -73,7 +73,7 @@ pub(crate) fn guarded(
             let has_credentials = parts.headers.contains_key(header::AUTHORIZATION);
             let mut response = match caller(&served, address_scope, audience, &parts, freshness).await {
                 Ok(caller) => {
-                    // The handlers behind can trace no secret.
+                    // Remove the credentials, so that the inner handlers can't log them.
                     parts.headers.remove(header::AUTHORIZATION);
                     let record = audit::admit(&mut parts, &caller);
                     let is_barred = audience == RouteAudience::Holders
@@ -147,8 +147,8 @@ async fn caller(
 ) -> Result<Caller, AccessDenial> {
     let config = &served.config;
     let has_credentials = request.headers.contains_key(header::AUTHORIZATION);
-    // Proxies forward their own passwords, and pinning clients insist on sending some token. Those count as no
-    // credentials, wherever a request needs none.
+    // Proxies forward their own passwords, and pinning clients insist on sending some token. On routes that need no
+    // credentials, these are treated as if none were sent.
     let has_token = match audience {
         RouteAudience::Everybody => false,
         RouteAudience::Readers => has_credentials && may_be_ours(request),
@@ -160,7 +160,7 @@ async fn caller(
     let check_host = |hosts: AllowedHosts| {
         hosts.check(served, request).map_err(|text| AccessDenial::Refused(StatusCode::FORBIDDEN, text))
     };
-    // A public site often stands behind a proxy, whose requests can look like those of this machine.
+    // A public site is often behind a proxy, whose requests can look like local ones.
     let is_partly_open = audience == RouteAudience::Readers && config.public_shared;
     let is_public = audience == RouteAudience::Readers && (config.public_reads || is_partly_open);
     let is_direct = address_scope == AddressScope::Loopback
@@ -194,7 +194,9 @@ async fn caller(
         }
     }
     if config.insecure {
-        // A certificate doesn't match a stranger's name. Browsers mark every request that isn't a plain read.
+        // The host check against DNS rebinding isn't needed with TLS, since the certificate doesn't match an attacker's
+        // name. Nor is it needed for a write without browser headers, since browsers mark every request that isn't a
+        // plain read.
         let has_tls = address_scope == AddressScope::Elsewhere && config.tls.is_some();
         let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
         if !(is_public || has_tls || is_of_program || request.extensions.get::<ListedOrigin>().is_some()) {
@@ -239,7 +241,7 @@ async fn holder(served: &HandlerState, audience: RouteAudience, request: &Parts)
     reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
 }
 
-/// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token changes nothing.
+/// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token can't change anything.
 fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Parts) -> bool {
     // Operators need these routes most when there is no quorum.
     let is_diagnostic =
@@ -251,7 +253,7 @@ fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Part
 impl AccessDenial {
     async fn explained(self, served: &HandlerState, request: &Parts) -> Response {
         let path = request.uri.path();
-        // In the form in which the route itself reports a missing quorum.
+        // Use the error format in which the route itself reports a missing quorum.
         let failure = match self {
             Self::Refused(status, text) => return refusal(status, text),
             Self::Undecided(_) if request.method.is_safe() => {
@@ -282,8 +284,8 @@ fn refusal(status: StatusCode, text: &'static str) -> Response {
     response
 }
 
-/// The most refused uploads that a group of routes reads at a time. They take no request slot, so without a limit a
-/// client without a token could keep all connections of a trusted proxy busy.
+/// The maximum number of refused uploads that a group of routes reads at a time. They take no request slot, so without
+/// a limit a client without a token could keep all connections of a trusted proxy busy.
 const DRAINS_MAX: usize = 32;
 
 /// How long reads trust the local replica after a linearizable token check, and so how long a partitioned member can

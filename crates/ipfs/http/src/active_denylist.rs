@@ -1,4 +1,4 @@
-//! The lists that a running gateway obeys, and that other parts of a node can share.
+//! The denylists that a running gateway enforces, and that other parts of a node can share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use parking_lot::RwLock;
 
 use crate::denylist::{DenialReason, Denylist};
 
-/// Holds the denylist of a server, and those of its cluster. All clones stand for the same lists.
+/// Holds the denylist of a server, and those of its cluster. All clones share the same lists.
 #[derive(Clone, Debug, Default)]
 pub struct ActiveDenylist(Arc<RwLock<DenylistSet>>);
 
-/// Each list is judged alone, so an exception in one never lifts a denial in another.
+/// Each list is evaluated separately, so an exception in one never lifts a denial in another.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DenylistSet {
     own: Arc<Denylist>,
@@ -29,13 +29,13 @@ pub(crate) struct DenylistMatch {
 }
 
 impl ActiveDenylist {
-    /// Begins with `list`. [`Server::bind_sharing`](crate::Server::bind_sharing) makes a gateway obey the value.
+    /// Starts with `list`. [`Server::bind_sharing`](crate::Server::bind_sharing) makes a gateway enforce the result.
     #[must_use]
     pub fn new(list: Denylist) -> Self {
         Self(Arc::new(RwLock::new(DenylistSet { own: Arc::new(list), of_cluster: Arc::default() })))
     }
 
-    /// Makes the gateway obey another list, also for the further blocks of answers under way.
+    /// Replaces the server's own list. The new list also applies to the remaining blocks of responses in progress.
     pub fn replace(&self, list: Denylist) {
         // Freeing a long list takes time, so the lock is released first.
         let _old = std::mem::replace(&mut self.0.write().own, Arc::new(list));

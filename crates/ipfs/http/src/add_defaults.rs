@@ -11,7 +11,7 @@ use thiserror::Error;
 /// The options of `add` for requests that leave them out. By default they are those of a new Kubo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddDefaults {
-    /// All but the CID version and the kind of leaves, which depend on other options unless they are set.
+    /// All options except the CID version and the kind of leaves, which depend on other options unless they are set.
     pub(crate) recipe: UnixFsOptions,
     pub(crate) cid_version: Option<CidVersion>,
     pub(crate) raw_leaves: Option<bool>,

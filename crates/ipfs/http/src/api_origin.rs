@@ -15,7 +15,7 @@ use crate::gateway_url::{GatewayUrl, is_host_and_port};
 /// Scheme, host and port of a page, such as `http://localhost:3000` or `chrome-extension://ID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiOrigin {
-    /// As browsers send it.
+    /// The origin in the form that browsers send.
     text: String,
 }
 
@@ -57,8 +57,8 @@ impl FromStr for ApiOrigin {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListedOrigin;
 
-/// Lets pages of `origins` call the RPC. The layer lies outside the check of tokens: a preflight has no token, and a page
-/// has to read a refusal too.
+/// Lets pages from `origins` call the RPC. This middleware wraps the token check, because a preflight request has no
+/// token, and a page must be able to read an error response too.
 pub(crate) fn admitting(router: Router, origins: &[ApiOrigin]) -> Router {
     if origins.is_empty() {
         return router;

@@ -71,7 +71,7 @@ where
         let Some(mut writer) = writer else { return Ok::<_, ArchiveError>(None) };
         Ok(Some(match writer.next().await? {
             Some(piece) => (piece, Some(writer)),
-            // Two empty records are the end.
+            // Two empty records mark the end of the archive.
             None => (Bytes::from_static(&[0; 2 * RECORD_BYTES]), None),
         }))
     });
@@ -86,12 +86,13 @@ struct ArchiveWriter<A, C> {
     /// The names from the root to the last entry.
     names: Vec<Bytes>,
     file: Option<ArchiveFile>,
-    /// A name that climbs can make a folder at the path of a symbolic link, whose entries would land at the link's target.
+    /// An archive may not have both symbolic links and names with `../`. Such a name could create a directory at the
+    /// path of a link, and its entries would be extracted to the link's target.
     has_link: bool,
     has_climb: bool,
 }
 
-/// A file behind its head.
+/// A file whose tar header has been written, and whose content follows.
 struct ArchiveFile {
     pieces: BoxStream<'static, Result<Bytes, CatError>>,
     bytes: u64,
@@ -134,7 +135,7 @@ where
         Ok(Some(self.begin(&path, entry)))
     }
 
-    /// The head of an entry, whose bytes or entries come next.
+    /// Returns the tar header of an entry, whose content or children are written next.
     fn begin(&mut self, path: &[u8], entry: OpenedRoot<A>) -> Bytes {
         let head = self.heads.of(path, &entry);
         match entry.content {
@@ -165,7 +166,7 @@ where
             path.push(b'/');
             path.extend_from_slice(rest);
         }
-        // Names that climb count in full, so that the limit bounds the depth.
+        // Names with `../` count with their full length, so that the limit also restricts the depth.
         let names: usize = self.names.iter().rev().skip(1).map(|name| name.len() + 1).sum();
         if path.len().max(names) > PATH_BYTES_MAX {
             return Err(ArchiveError::LongPath);

@@ -18,7 +18,8 @@ pub(crate) struct AuditLogRecord(pub(crate) RequestRecord);
 
 /// Notes the caller of an admitted request, and begins the audit record.
 ///
-/// Every method that may change something is audited, on new routes too. Strangers without rights can't fill the log.
+/// Every method that may change something is audited, on new routes too. Anonymous clients without write permission
+/// aren't audited, so they can't fill the log.
 pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
     if let Some(RequestLogRecord(record)) = request.extensions.get() {
         name(record, caller);
@@ -26,7 +27,7 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
     let method = &request.method;
     let path = request.uri.path();
     let is_anonymous = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
-    // The RPC decides for each command, and a new pin removes nothing.
+    // The RPC decides per command whether to audit. Creating a pin isn't audited, since it removes nothing.
     if method.is_safe() || is_anonymous || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
         return RequestRecord::default();
     }
@@ -52,7 +53,7 @@ pub(crate) fn name(record: &RequestRecord, caller: &Caller) {
     }
 }
 
-/// Takes the outcome from the status.
+/// Ends the record, with an outcome derived from the HTTP status.
 pub(crate) fn end(record: &RequestRecord, status: StatusCode) {
     record.end(|| match status.as_u16() {
         ..400 => "done".to_owned(),

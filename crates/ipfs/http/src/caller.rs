@@ -23,7 +23,7 @@ pub(crate) enum Caller {
     Anybody,
 }
 
-/// From where an address can be reached.
+/// Where an address is reachable from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AddressScope {
     /// From this machine alone.
@@ -46,7 +46,7 @@ impl Caller {
         self.owner().cloned().into_iter().fold(node.pin_set(), PinSet::of_owner)
     }
 
-    /// The account that pays for stored blocks; `None` without an owner and a quota.
+    /// The quota account that is charged for stored blocks; `None` if the caller has neither an owner nor a quota.
     pub(crate) fn account(&self, node: &Node) -> Option<Arc<QuotaAccount>> {
         match self {
             Self::Holder(name, token) => QuotaAccount::of(node, name, token),
@@ -87,7 +87,7 @@ pub(crate) fn is_loopback(host: &Authority) -> bool {
     host.host().eq_ignore_ascii_case("localhost") || address_of(host).is_some_and(|address| address.is_loopback())
 }
 
-/// The address, unless the host has a name.
+/// The host's IP address; `None` if the host is a name.
 pub(crate) fn address_of(host: &Authority) -> Option<IpAddr> {
     host.host().trim_start_matches('[').trim_end_matches(']').parse().ok()
 }

@@ -1,4 +1,4 @@
-//! Connections of HTTP clients, with bounds on their number, on headers, and on the patience with slow clients.
+//! HTTP client connections, with limits on their number and on headers, and timeouts for slow clients.
 
 pub(crate) mod admission;
 pub(crate) mod buffering;
@@ -55,7 +55,7 @@ use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
 use crate::handler_state::HttpConfig;
 use crate::tls::{HTTP_2, TlsCertificate};
 
-/// The kind of connections to an address.
+/// The connection settings of one listener.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerKind {
     pub(crate) scope: AddressScope,
@@ -63,7 +63,7 @@ pub(crate) struct ListenerKind {
     pub(crate) tls: Option<TlsCertificate>,
     pub(crate) proxies: Arc<[TrustedProxy]>,
     pub(crate) idle_timeout: Duration,
-    /// Without the overflow connections.
+    /// Doesn't include the overflow connections.
     pub(crate) connections_max: usize,
     pub(crate) budget: MemoryBudget,
 }
@@ -74,7 +74,7 @@ impl ListenerKind {
             scope,
             tls: config.tls.clone().filter(|_| scope == AddressScope::Elsewhere),
             proxies: config.trusted_proxies.as_slice().into(),
-            // hyper adds it to the current time, which must not overflow.
+            // hyper adds the timeout to the current time, which must not overflow.
             idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
             connections_max: config.connections_max,
             budget,
@@ -197,7 +197,7 @@ async fn converse(
     peer: RemoteEndpoint,
     drain: &ConnectionDrain,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    // Small answers would wait for the client's acknowledgement otherwise.
+    // Otherwise Nagle's algorithm would delay small responses until the client's acknowledgement.
     let _unchanged = stream.set_nodelay(true);
     let writes = SocketWriteState::default();
     let mut stream = ClientSocket::new(stream, Arc::clone(&handle), writes.clone());
@@ -280,10 +280,11 @@ where
     connection.await
 }
 
-/// The most further connections of a listener, each for one health check or one response with status 429.
+/// The maximum number of connections beyond a listener's limit. Each serves one health check, or one response with
+/// status 429.
 const OVERFLOW_CONNECTIONS_MAX: usize = 128;
 
 const NEEDS_TLS: &str = "this port requires HTTPS: use https://, or with `ipfs`, --api /dns4/HOST/tcp/PORT/https\n";
 
-/// The pause after a failure to accept, for want of file descriptors as a rule.
+/// The pause after a failed accept, which is usually caused by a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

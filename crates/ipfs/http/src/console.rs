@@ -1,4 +1,4 @@
-//! The console's routes for its graphs, for quotas and for tokens.
+//! The console's routes for its charts, for quotas and for tokens.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,7 +34,7 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
 /// Counters since the node's start, and the cluster's size. Reads no disk, and needs no quorum.
 async fn activity(State(served): State<Arc<HandlerState>>) -> Response {
     let node = &served.node;
-    // Without the other routes, or the console would count its own polling.
+    // Other routes aren't counted, or the console would count its own polling.
     let statuses =
         [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
     let requests: u64 = statuses.into_iter().flatten().map(|count| count.load(Ordering::Relaxed)).sum();

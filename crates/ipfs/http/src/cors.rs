@@ -1,4 +1,4 @@
-//! Leave for web pages of other origins to read from a gateway.
+//! CORS: lets web pages from other origins read from a gateway.
 
 use axum::Router;
 use axum::extract::Request;
@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 
 use crate::handler_state::HttpConfig;
 
-/// Tells browsers to let pages of all origins read the answers, if the configuration allows that.
+/// Tells browsers to let pages of all origins read the responses, if the configuration allows that.
 pub(crate) fn readable(router: Router, config: &HttpConfig) -> Router {
     let (preflight, own_header) = match (config.cors, config.public_reads || config.public_shared) {
         // Exactly as Kubo.

@@ -35,8 +35,8 @@ mod subject;
 /// Rules about blocks, IPNS names and paths. Of several rules for a path the last one counts, and a denied
 /// directory covers the paths below it.
 ///
-/// The hint `gateway_status:451` or `gateway_status=451` behind a rule, or in the header of a list, makes legal reasons of a
-/// refusal. In paths, a space is written `%20`.
+/// The hint `gateway_status:451` or `gateway_status=451` after a rule, or in the header of a list, marks a denial as
+/// having legal reasons. In paths, a space is written `%20`.
 ///
 /// ```
 /// use blockraft_http::Denylist;
@@ -55,15 +55,15 @@ mod subject;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Denylist {
-    /// By the hash of the whole path.
+    /// Rules for exact paths, by the hash of the whole path.
     exact: RuleTable<()>,
-    /// By the hash of the block or name alone, with the beginning of the path below it.
+    /// Prefix rules, by the hash of the block or name alone. The value is the path prefix below it.
     beginnings: RuleTable<Box<[u8]>>,
-    /// By the hash that the list gives.
+    /// Hashed rules, by the hash given in the list.
     hashed: RuleTable<()>,
     /// The hash functions of `hashed`.
     functions: BTreeSet<HashCode>,
-    /// What each rule says, by number; `None` for an exception.
+    /// The denial reason of each rule, by rule number; `None` for an exception.
     reasons: Vec<Option<DenialReason>>,
     /// The hash of the text, if that has rules.
     pub(crate) fingerprint: Option<Multihash>,
@@ -78,7 +78,7 @@ pub enum DenialReason {
     Legal,
 }
 
-/// A line that is no rule.
+/// A line that isn't a valid rule.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
     "line {line} of the denylist is not a valid rule: {text:?}; write one /ipfs/CID/path a line, with %20 for a space, * only at the end, and \" # \" before a comment"
@@ -129,7 +129,8 @@ impl Denylist {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
-    /// The number of denials that `new` doesn't repeat in any spelling. A wider rule of `new` may still cover them.
+    /// The number of denials that `new` doesn't repeat in any equivalent form. A wider rule of `new` may still cover
+    /// them.
     #[must_use]
     pub fn denials_dropped_by(&self, new: &Self) -> usize {
         let pairs = self.exact.paired_with(&new.exact).chain(self.hashed.paired_with(&new.hashed));
@@ -161,7 +162,7 @@ impl Denylist {
     /// Parses a list without holding its text in memory. The result has no fingerprint.
     ///
     /// # Errors
-    /// Those of `source`, or [`io::ErrorKind::InvalidData`] for a line that is no rule.
+    /// Those of `source`, or [`io::ErrorKind::InvalidData`] for a line that isn't a valid rule.
     pub fn from_reader(source: impl BufRead) -> io::Result<Self> {
         let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "a line is not a valid rule");
         let mut source = source.lines();
@@ -183,7 +184,8 @@ impl Denylist {
 
     /// The unsorted rules of a text that may have a header, and the reason that the header gives.
     fn begin(text: &str) -> Result<(Self, DenialReason), ParseDenylistError> {
-        // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
+        // A header must precede all rules. Otherwise the header of an appended list would turn the earlier rules into
+        // header lines.
         let header_lines = lines(text)
             .take_while(|line| !begins_like_rule(line.trim()))
             .position(|line| line.trim_end() == "---")
@@ -254,7 +256,7 @@ impl Denylist {
             let readings = line.readings(path)?;
             match cid.parse::<Cid>() {
                 Ok(cid) => self.add(&RuleSubject::of_cid(&cid), readings, number),
-                // No such block can be here.
+                // The cluster can't store a block with an unsupported hash function.
                 Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))) => return Some(()),
                 Err(_) => return None,
             }
@@ -296,7 +298,7 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     lines.map(|line| line.trim_start_matches('\u{feff}'))
 }
 
-/// The reason that a hint about the status stands for.
+/// The denial reason for the value of a `gateway_status` hint.
 fn reason_of(status: &str) -> DenialReason {
     if status == "451" { DenialReason::Legal } else { DenialReason::Choice }
 }

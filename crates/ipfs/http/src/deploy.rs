@@ -79,7 +79,8 @@ async fn deploy(
     Ok(answer(StatusCode::OK, &body))
 }
 
-/// The catalog checks the grant too, but only after the pin. Nor may a refusal tell the CID of a foreign reference.
+/// Checks that the caller may move the reference. The catalog checks this too, but only after the pin is added. Also,
+/// an error must not reveal the CID of another owner's reference.
 async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), RpcError> {
     if Reserved::covers(name.as_str()) {
         return Err(RpcError::forbidden("names that begin with blockraft/ are reserved"));

@@ -1,7 +1,7 @@
-//! Decoded blocks of directories that the gateway has recently passed.
+//! Decoded blocks of directories that the gateway has recently traversed.
 //!
-//! An entry follows from verified bytes, so it can never become wrong. It says nothing about the block's presence, nor
-//! about who may read it: `PublicBlocks` checks that on every use.
+//! An entry is derived from verified bytes, so it can never become wrong. It says nothing about the block's presence,
+//! nor about who may read it: `PublicBlocks` checks that on every use.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -76,5 +76,5 @@ impl fmt::Debug for DirectoryCache {
 const BUDGET_DIVISOR: usize = 32;
 const BYTES_MAX: usize = 64 << 20;
 
-/// An entry's keys, and its share of the half-empty tables.
+/// The overhead of an entry: its keys, and its share of the tables, which may be half empty.
 const ENTRY_BYTES: usize = 2 * (2 * size_of::<DirectoryNode>() + size_of::<CacheEntry>());

@@ -11,5 +11,5 @@ pub(crate) fn dropped_log_lines() -> u64 {
     DROPPED.load(Ordering::Relaxed)
 }
 
-/// Global, as standard error is.
+/// Global, like standard error itself.
 static DROPPED: AtomicU64 = AtomicU64::new(0);

@@ -1,6 +1,6 @@
-//! The empty folder, which programs expect every Kubo to have, and which is the root of untouched mutable folders.
+//! The empty directory, which programs expect every Kubo to have, and which is the root of an unused MFS.
 //!
-//! Reads get the block from memory, so they need no space and no permission to write.
+//! Reads get the block from memory, so they need no free space and no write permission.
 
 use std::sync::LazyLock;
 
@@ -14,7 +14,8 @@ use blockraft_node::{Consistency, Node};
 use crate::node_access::NodeAccess;
 use crate::read_filter::ReadFilter;
 
-/// The stored blocks, and the empty folder. Whoever links to a block needs [`stored`](Self::stored).
+/// Read access to the stored blocks and the empty directory. Code that links to a block must use
+/// [`stored`](Self::stored).
 #[derive(Clone, Debug)]
 pub(crate) struct ReadAccess {
     pub(crate) node: Node,
@@ -60,7 +61,7 @@ impl BlockAccess for ReadAccess {
     }
 }
 
-/// Stores the empty folder if `cid` names it and the block is absent.
+/// Stores the empty directory if `cid` names it and the block is absent.
 pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), AccessError> {
     let Some(block) = cid.multihash().and_then(block) else { return Ok(()) };
     if upload.has_blocks(&[*block.multihash()]).await? != [true] {

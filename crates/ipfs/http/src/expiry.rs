@@ -35,7 +35,7 @@ pub(crate) fn parse(name: &str, text: &str, now: ClusterTime) -> Result<u64, Str
 /// The options of the RPC.
 pub(crate) const OPTIONS: [&str; 2] = ["expire-at", "expire-in"];
 
-/// The key in the `meta` of an order.
+/// The key in the `meta` of a pin request.
 pub(crate) const META_KEY: &str = PinRequest::EXPIRY_KEY;
 
 const YEAR_10000: u64 = 253_402_300_800_000;

@@ -1,4 +1,4 @@
-//! Fetches from the IPFS network, as `/pins` and the RPC order and describe them.
+//! Fetches from the IPFS network, as `/pins` and the RPC request and describe them.
 
 use blockraft_catalog::DagNodeId;
 use blockraft_node::swarm::{FetchRequest, FetchState};
@@ -6,7 +6,7 @@ use blockraft_node::swarm::{FetchRequest, FetchState};
 use crate::caller::Caller;
 use crate::rpc::cid_text::cid_of;
 
-/// A request without origins, at the expense of the caller's token.
+/// A fetch request without origins, charged to the caller's token.
 pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
     match caller {
         Caller::Holder(name, token) => FetchRequest::default().paid_by(name, token),
@@ -14,7 +14,7 @@ pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
     }
 }
 
-/// A block that a running fetch waits for, and who was asked; `None` if neither is known.
+/// A block that a running fetch waits for, and the peers that were asked; `None` if neither is known.
 pub(crate) fn awaited(fetch: &FetchState, missing: &[DagNodeId]) -> Option<String> {
     let block = missing.first().map(|dag_node| format!("waiting for block {}", cid_of(dag_node)));
     let parts: Vec<String> = block.into_iter().chain(fetch.details()).collect();

@@ -62,7 +62,8 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
         .route("/ipns/{*path}", get(serve_named))
 }
 
-/// Answers the requests whose host name has a meaning, and leaves the others to `router`.
+/// Handles the requests whose host name selects content (a site, subdomain or DNSLink domain), and passes the others to
+/// `router`.
 pub(crate) fn by_host(router: Router<Arc<HandlerState>>, served: &Arc<HandlerState>) -> Router<Arc<HandlerState>> {
     router.layer(from_fn_with_state(Arc::clone(served), dispatch))
 }
@@ -120,13 +121,13 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
         }
     };
     if is_chosen_by_header {
-        // If a proxy passes on a client's own header, a shared cache must not hand the answer to other clients.
+        // If a proxy passes on a client's own header, a shared cache must not hand the response to other clients.
         response.headers_mut().append(header::VARY, HeaderValue::from_static("X-Forwarded-Host"));
     }
     response
 }
 
-/// Answers under an origin that belongs to one root. Only there can `_redirects` apply.
+/// Serves a request under an origin that belongs to one root. `_redirects` applies only there.
 async fn serve_root(
     served: &Arc<HandlerState>,
     visibility: BlockVisibility,
@@ -181,7 +182,7 @@ async fn serve(State(served): State<Arc<HandlerState>>, request: Request) -> Res
     respond(&PublicBlocks::below(&gateway_request.path.root, &served, visibility).await?, &gateway_request).await
 }
 
-/// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
+/// Serves `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
 async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) -> Result<Response, GatewayError> {
     let mut request = request.into_parts().0;
     let visibility = BlockVisibility::of(&served, &request);
@@ -196,7 +197,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     }
     let named = match ResolvedName::of(&served.node, name).await {
         Ok(named) => named,
-        // The cause would tell the names of the cluster from others.
+        // The real error would reveal which names belong to the cluster.
         Err(_) if visibility == BlockVisibility::Shared => return Err(GatewayError::unshared()),
         Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
@@ -206,7 +207,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     let is_domain = RequestOrigin::of(&request, &served)
         .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(HostTarget::Domain));
     let result = if is_domain {
-        // No content runs under the origin of such a domain.
+        // A domain for subdomains never serves content under its own origin.
         Ok(named.redirect(&request.uri))
     } else {
         site::ignore_dates(&mut request.headers);
@@ -215,7 +216,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     Ok(for_ttl(result.map(|response| (response, named.ttl))))
 }
 
-/// Answers under a domain by its DNSLink record, and tells the TTL.
+/// Serves a domain according to its DNSLink record, and returns the record's TTL.
 async fn serve_domain(
     served: &Arc<HandlerState>,
     domain: &str,
@@ -245,7 +246,7 @@ async fn serve_domain(
     Ok((response, ttl))
 }
 
-/// Lets caches keep an answer for a name's TTL, and no refusal.
+/// Lets caches keep a response for the name's TTL, but not an error.
 fn for_ttl(result: Result<(Response, Duration), GatewayError>) -> Response {
     let (mut response, ttl) = result.unwrap_or_else(|refusal| (refusal.into_response(), Duration::ZERO));
     let is_refused = response.status().is_client_error() || response.status().is_server_error();
@@ -284,7 +285,7 @@ async fn respond(access: &PublicBlocks, gateway_request: &GatewayRequest) -> Res
         ResponseFormat::Raw => block::raw(access, gateway_request, &traversal).await,
         ResponseFormat::Car(form) => car::car(access, gateway_request, traversal, form).await,
         ResponseFormat::Tar => tar::tar(access, gateway_request, &traversal).await,
-        // Scripts in web pages accept JSON, and get files named .json all the same.
+        // Scripts in web pages send `Accept: application/json`, and must still get UnixFS files such as `*.json`.
         ResponseFormat::Value(form) if form.is_common() && is_unixfs(traversal.end.codec()) => {
             content(access, gateway_request, &traversal).await
         }

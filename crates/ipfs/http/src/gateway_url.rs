@@ -74,7 +74,7 @@ impl FromStr for GatewayUrl {
     }
 }
 
-/// Whether nothing stands beside host and port. `Authority` also accepts `a[::1]:80`, and calls `a[` its host.
+/// Whether the authority consists of only host and port. `Authority` also accepts `a[::1]:80`, and calls `a[` its host.
 pub(crate) fn is_host_and_port(authority: &Authority) -> bool {
     let port = authority.port().map(|port| format!(":{}", port.as_str())).unwrap_or_default();
     authority.as_str().strip_suffix(&port) == Some(authority.host())

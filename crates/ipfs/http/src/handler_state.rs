@@ -36,12 +36,12 @@ pub struct HttpConfig {
     pub api: Option<SocketAddr>,
     /// The address of the gateway. Stored pages can't call the RPC from there.
     pub gateway: Option<SocketAddr>,
-    /// The version of Kubo that `/api/v0/version` tells.
+    /// The version of Kubo that `/api/v0/version` reports.
     pub release: String,
-    /// The version that Kubo's own command line is told instead, if any.
+    /// The version that is reported to Kubo's own command line instead, if any.
     pub release_for_kubo: Option<String>,
-    /// The most concurrent requests, for RPC and gateway each. One client (an owner, a token or an address) can use
-    /// three quarters of them. Further requests replace stalled ones, wait briefly, or get status 429.
+    /// The maximum number of concurrent requests, for RPC and gateway each. One client (an owner, a token or an
+    /// address) can use three quarters of them. Further requests replace stalled ones, wait briefly, or get status 429.
     /// A memory budget lowers the limit to one request per 768 KiB.
     pub requests_max: usize,
     /// The proxies whose `X-Forwarded-For` is taken as the client's address, and which may use all connections. They get
@@ -67,20 +67,21 @@ pub struct HttpConfig {
     pub tokens_on_loopback: bool,
     /// The host names of web sites, and the domains with a subdomain for each root.
     pub hosts: VirtualHosts,
-    /// Whether web pages of all origins may read the gateway's answers. No further client gets an answer.
+    /// Whether web pages from all origins may read the gateway's responses. This doesn't give any additional client
+    /// access.
     pub cors: bool,
-    /// The address of the gateway in answers about routing, if clients don't use the bound one.
+    /// The gateway's address in routing responses, if clients don't use the bound address.
     pub gateway_url: Option<GatewayUrl>,
     /// The pages that may use the RPC as programs do: with all permissions where programs need no token.
     pub api_origins: Vec<ApiOrigin>,
     /// The defaults of the RPC's `add`.
     pub add_defaults: AddDefaults,
-    /// The most connections of each listener, without the overflow connections.
+    /// The maximum number of connections of each listener, without the overflow connections.
     pub(crate) connections_max: usize,
     pub(crate) response_timeouts: ResponseTimeouts,
 }
 
-/// What every handler works with.
+/// The state that all handlers share.
 #[derive(Debug)]
 pub(crate) struct HandlerState {
     pub(crate) node: Node,
@@ -95,12 +96,12 @@ pub(crate) struct HandlerState {
     pub(crate) directories: DirectoryCache,
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) active_pins: ActivePins,
-    /// The turn to walk from a block up to its pins, for a client without a token.
+    /// Lets only one client without a token at a time walk from a block up to its pins.
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.
     pub(crate) tokens_confirmed: Mutex<Option<Instant>>,
     pub(crate) first_token: FirstToken,
-    /// The number of answers with status 429.
+    /// The number of responses with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<TrafficMetrics>,
     /// The rates of blocks from and to the IPFS network.

@@ -1,4 +1,4 @@
-//! Whether the node lives, and whether it can serve.
+//! Liveness and readiness checks.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Host names under which the gateway gives content an origin of its own.
+//! Host names under which the gateway serves content with its own origin.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub struct VirtualHosts {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum AddHostError {
-    /// The text is no host name.
+    /// The text isn't a valid host name.
     #[error(
         "{host:?} is not a valid host name: write a name such as \"example.org\", in ASCII, without scheme, port, path or *, and no IP address"
     )]
@@ -47,12 +47,12 @@ pub enum AddHostError {
     },
 }
 
-/// What a host name stands for.
+/// The content that a host name selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum HostTarget<'a> {
     /// A domain whose paths lead to subdomains.
     Domain,
-    /// `ROOT.ipfs.DOMAIN`, with the root in the client's spelling.
+    /// `ROOT.ipfs.DOMAIN`, with the root as the client wrote it.
     Subdomain { root: &'a str },
     /// `NAME.ipns.DOMAIN`.
     Mutable,
@@ -65,7 +65,7 @@ impl VirtualHosts {
     ///
     /// # Errors
     ///
-    /// The text is no host name, or a site has one of the subdomains.
+    /// The text isn't a valid host name, or a site has one of the subdomains.
     pub fn add_domain(&mut self, domain: &str) -> Result<(), AddHostError> {
         let domain = host_name(domain)?;
         if let Some(site) = self.sites.keys().find(|site| subdomain(site, &domain).is_some()) {
@@ -81,7 +81,7 @@ impl VirtualHosts {
     ///
     /// # Errors
     ///
-    /// The text is no host name, the name is already a site or subdomain, or the reference is one of the program's own.
+    /// The text isn't a valid host name, the name is already a site or subdomain, or the reference is reserved.
     pub fn add_site(&mut self, host: &str, reference: &str) -> Result<(), AddHostError> {
         let host = host_name(host)?;
         let label = Label::new(reference).ok().filter(|_| !reference.is_empty() && !reference.starts_with(RESERVED));
@@ -146,5 +146,5 @@ pub(crate) fn host_name(host: &str) -> Result<String, AddHostError> {
 /// The longest part of a name in the DNS.
 pub(crate) const LABEL_BYTES_MAX: usize = 63;
 
-/// The beginning of the program's own references, such as those with tokens.
+/// The prefix of reserved references, such as those that hold tokens.
 const RESERVED: &str = Reserved::NAMESPACE;

@@ -5,8 +5,6 @@
 //! Existing IPFS clients can connect to any node of a cluster and see the same content. To serve a running node, set
 //! the addresses in an [`HttpConfig`], call [`Server::bind`], and await [`Server::run`]. The manual lists all routes in
 //! `docs/reference/http-api.md`.
-//!
-//! Layer 5, built on `blockraft-node` and `blockraft-files`.
 
 pub mod denylist;
 pub mod gateway_url;

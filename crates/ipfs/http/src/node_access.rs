@@ -1,4 +1,4 @@
-//! Blocks of the node, for files and graphs.
+//! Access to the node's blocks, for files and DAGs.
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
@@ -11,7 +11,7 @@ use blockraft_node::{Consistency, Node, Outcome, WriteError, Written};
 pub struct NodeAccess {
     /// The node.
     pub node: Node,
-    /// How certain answers about presence are.
+    /// The read consistency for checking whether a block is present.
     pub consistency: Consistency,
 }
 
@@ -31,7 +31,7 @@ impl BlockAccess for NodeAccess {
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
         let failed = |source| AccessError::new("getting blocks", source);
-        // Most reads of a web site need one block, and a batch costs more than they do.
+        // Most reads of a web site need one block, and a single read is cheaper than a batch.
         if let [name] = names {
             return Ok(vec![self.node.get(*name, self.consistency).await.map_err(failed)?.value]);
         }

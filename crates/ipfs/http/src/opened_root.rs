@@ -1,4 +1,4 @@
-//! A file, directory or symbolic link, with all that its root tells.
+//! A file, directory or symbolic link, with the information from its root block.
 
 use blockraft_blocks::Cid;
 use blockraft_files::dag::metadata::Metadata;
@@ -12,10 +12,11 @@ use crate::read_ahead::EntryAccess;
 pub(crate) struct OpenedRoot<A> {
     pub(crate) cid: Cid,
     pub(crate) content: Content,
-    /// The length of a file or of a link's target. For a directory: all blocks, as far as its links tell the truth.
+    /// The length of a file or of a link's target. For a directory: the size of all its blocks, as claimed by its
+    /// links.
     pub(crate) bytes: u64,
     pub(crate) metadata: Metadata,
-    /// Has the root at hand.
+    /// Holds the root block in memory.
     pub(crate) access: EntryAccess<A>,
 }
 

@@ -89,7 +89,8 @@ async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Ex
         .into_response()
 }
 
-/// Whether a further voter failure would leave writes running, or the cluster is too small for that. Only on the leader.
+/// Whether a further voter failure would leave writes running, or the cluster is too small for that. Known only on the
+/// leader.
 pub(crate) fn has_spare_voter(node: &Node, verdict: &HealthVerdict) -> Option<bool> {
     node.reserve().map(|reserve| match reserve {
         QuorumReserve::Impossible => true,

@@ -1,7 +1,7 @@
 //! The routes of the API and the commands that owners may use. All others are refused.
 //!
-//! A handler that is listed here takes its pins from [`Caller::pins`](crate::caller::Caller::pins), and tells nothing about the
-//! whole cluster.
+//! A handler that is listed here takes its pins from [`Caller::pins`](crate::caller::Caller::pins), and reveals nothing
+//! about the whole cluster.
 
 /// Whether an owner may use a path of the API.
 pub(crate) fn allows_route(path: &str) -> bool {

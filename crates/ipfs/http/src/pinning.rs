@@ -1,11 +1,11 @@
 //! The IPFS Pinning Service API 1.0: `/pins` and `/pins/{requestid}`.
 //!
-//! A request for a pin is an order in the pin set of the cluster, with the pin's id as its `requestid`. So all nodes tell the same,
-//! also after a restart. The status is derived from what the catalog says about the pin at that moment.
+//! A pin request is stored in the cluster's pin set, with the pin's id as its `requestid`. So all nodes respond alike,
+//! even after a restart. The status is derived from what the catalog says about the pin at that moment.
 //!
-//! A node that fetches does so for each order with missing blocks. Any other pin without all its blocks is `failed`, and
-//! names the missing blocks: `ipfs pin remote add` would wait for ever on a pin that stays `queued`. `failed` isn't final:
-//! the pin goes on as soon as the missing blocks are uploaded and a client asks again.
+//! A node with fetching enabled fetches the missing blocks of each pin request. Any other pin without all its blocks is
+//! `failed`, and names the missing blocks: `ipfs pin remote add` would wait for ever on a pin that stays `queued`.
+//! `failed` isn't final: pinning continues as soon as the missing blocks are uploaded and a client asks again.
 //!
 //! - A pin whose blocks arrive also completes without a request, but the leader checks only about 100 waiting pins per
 //!   second.
@@ -79,7 +79,7 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
         .layer(from_fn(guard))
 }
 
-/// Refuses requests of web pages from elsewhere, and changes without the scope `pin`.
+/// Refuses cross-origin requests from web pages, and changes without the scope `pin`.
 async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Next) -> Result<Response, PinningError> {
     let (parts, body) = request.into_parts();
     if let Some(cross_origin_reason) = cross_origin_reason(&parts, &caller) {
@@ -111,7 +111,7 @@ async fn list(
     let filter = PinListFilter::parse(request.uri().query().unwrap_or_default())?;
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
-        // The node that began the work may be gone.
+        // Resume the work here, since the node that began it may be gone.
         let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
     Ok(json(StatusCode::OK, &listing.to_json(&FetchOffer::of(&served.node))))
@@ -208,7 +208,7 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<ParsedPinReque
     Ok(pin_request)
 }
 
-/// Tells the state of a pin, after some work if there is some.
+/// Responds with the status of a pin, after first working on the pin if it is unfinished.
 async fn respond(
     served: &HandlerState,
     pins: &PinSet,
@@ -221,7 +221,7 @@ async fn respond(
     if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {
-        // The work goes on behind the answer.
+        // After the timeout, the work continues in the background.
         let ended = timeout(served.config.response_timeouts.pin, work).await;
         entry = PinEntry::read(&served.node, pins, id).await?;
         if let Ok(Ok(Err(error))) = ended
@@ -244,10 +244,10 @@ async fn respond(
 /// The query parameter that names the owner of a pin.
 const OWNER: &str = "owner";
 
-/// The longest description of a pin.
+/// The maximum size of a pin request's body.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
-/// The time for a description of a pin. A request under way takes a place from others.
+/// The timeout for reading a pin request's body. A running request holds a slot that others could use.
 const BODY_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[cfg(test)]

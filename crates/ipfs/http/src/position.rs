@@ -1,4 +1,5 @@
-//! The position in the log that an answer reflects. Clients carry positions from node to node, and never go back in time.
+//! The log position that a response reflects. Clients pass positions from node to node, so that they never read older
+//! state than before.
 
 use std::sync::Arc;
 
@@ -18,7 +19,8 @@ use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
 use crate::token::TokenScope;
 
-/// Tells the position in every answer, except to clients without access. A read costs a look at the node's memory.
+/// Adds the position to every response, except for clients without access. For a read, this costs only a lookup in the
+/// node's memory.
 pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
     let node = served.node.clone();
     let time_max = served.config.response_timeouts.position;
@@ -34,7 +36,8 @@ pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
             }
             // A failed command may have done a part of its work.
             let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
-            // A write can be answered before this node has applied the entry. No position is better than an older one.
+            // The response to a write can be ready before this node has applied the entry. Omitting the position is
+            // better than sending an older one.
             let consistency = if may_write && has_run { Consistency::Linearizable } else { Consistency::Local };
             if let Ok(Ok(reflected)) = timeout(time_max, node.count(consistency)).await
                 && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())
@@ -91,7 +94,7 @@ fn parse(text: &str) -> Option<Position> {
     Some(Position { term: Term(term.parse().ok()?), index: LogIndex(index.parse().ok()?) })
 }
 
-/// The header of requests and of answers.
+/// The position header, in both requests and responses.
 const POSITION: HeaderName = HeaderName::from_static("blockraft-position");
 
 #[cfg(test)]

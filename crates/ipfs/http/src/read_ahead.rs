@@ -10,7 +10,7 @@ use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchErro
 use bytes::Bytes;
 use futures::stream::BoxStream;
 
-/// Access to the blocks of an entry, whose root may be at hand.
+/// Access to the blocks of an entry, whose root block may be prefetched.
 #[derive(Clone)]
 pub(crate) struct EntryAccess<A> {
     access: A,
@@ -22,7 +22,7 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
         Self { access, root: None }
     }
 
-    /// The bytes of the root `cid`, which stay at hand for later reads.
+    /// The bytes of the root `cid`, which are kept in memory for later reads.
     pub(crate) async fn root_bytes(&mut self, cid: &Cid) -> Result<Bytes, FetchError> {
         match cid.target() {
             CidTarget::Inline(bytes) => Ok(bytes.clone()),
@@ -34,7 +34,7 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
         }
     }
 
-    /// The length of the root, if it is at hand.
+    /// The length of the root, if it is held in memory.
     pub(crate) fn held_bytes(&self) -> usize {
         self.root.as_ref().map_or(0, |root| root.bytes().len())
     }
@@ -57,14 +57,14 @@ pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, Memo
     memory.map_or_else(|| (1, MemoryReservation::default()), |memory| (ENTRIES_AHEAD, memory))
 }
 
-/// Gives each entry the access to its blocks, with the root at hand if it is small.
+/// Gives each entry access to its blocks, and prefetches its root block if that is small.
 pub(crate) async fn read_roots<A: BlockAccess + Clone>(
     access: A,
     entries: Vec<Result<Entry, ListError>>,
 ) -> Vec<Result<(Entry, EntryAccess<A>), ListError>> {
     let small = |entry: &Entry| entry.cid.multihash().copied().filter(|_| entry.total_size <= SMALL_BYTES_MAX);
     let names: Vec<Multihash> = entries.iter().flatten().filter_map(small).collect();
-    // An unreadable block fails again in the turn of its entry, behind the entries before.
+    // Errors are ignored here. An unreadable block fails again when its entry is reached, after the earlier entries.
     let roots = if names.is_empty() { Vec::new() } else { access.get_blocks(&names).await.unwrap_or_default() };
     let mut roots = roots.into_iter();
     let mut with_root = |entry: Entry| {
@@ -102,8 +102,8 @@ impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
     }
 }
 
-/// Together these limits allow 8 MiB of blocks that wait for their turn. With false sizes in the links, a read briefly
-/// holds 32 blocks of any length, as the read of a file does.
+/// Together these limits allow 8 MiB of prefetched blocks. With false sizes in the links, a read briefly holds 32
+/// blocks of any length, as the read of a file does.
 const ENTRIES_AHEAD: usize = 32;
 const SMALL_BYTES_MAX: u64 = 32 << 10;
 const DEPTH_MAX: usize = 8;

@@ -13,7 +13,7 @@ use crate::active_denylist::{ActiveDenylist, DenylistMatch, DenylistSet};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReadFilter(Option<ActiveDenylist>);
 
-/// Content on a denylist. Clients, and migrations from this node, look for Kubo's words.
+/// The error for content on a denylist. Clients, and migrations from this node, match on Kubo's wording.
 #[derive(Clone, Debug, Error)]
 #[error("{subject} is blocked and cannot be provided: it is on a denylist")]
 pub(crate) struct BlockedContent {

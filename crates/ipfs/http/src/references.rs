@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/references", get(list))
 }
 
-/// A page behind the name in the parameter `after`. A page may be empty without being the last.
+/// A page of the references that follow the name in the parameter `after`. A page may be empty without being the last.
 async fn list(
     State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
@@ -36,7 +36,7 @@ async fn list(
         Some(owner) => granted(&served.node, owner, after.as_ref()).await?,
         None => served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value,
     };
-    // The program's own references hold tokens, among other records.
+    // Reserved references hold tokens, among other records.
     let shown = page.references.iter().filter(|(name, _)| !Reserved::covers(name.as_str()));
     let hosts = served.hosts();
     let shown: Vec<Value> = shown
@@ -45,7 +45,7 @@ async fn list(
             json!({ "name": name.as_str(), "cid": reference.target.0.to_string(), "hosts": Vec::from_iter(sites) })
         })
         .collect();
-    // A cursor would tell the name of such a reference. The next name of a user comes behind all of them.
+    // The cursor must not reveal the name of a reserved reference. The next user reference sorts after all of them.
     let next = page.next.map(|next| {
         if Reserved::covers(next.as_str()) { format!("{}{}", Reserved::NAMESPACE, char::MAX) } else { next.into() }
     });

@@ -82,7 +82,7 @@ fn unavailable(error: &ReadError) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], format!("{error}\n")).into_response()
 }
 
-/// Whether the gateway serves a block. Only absence needs a leader.
+/// Whether the gateway serves a block. A leader is needed only to confirm absence.
 async fn has(node: &Node, name: Multihash) -> Result<bool, ReadError> {
     if node.current_leader().is_none() && node.has(name, Consistency::Local).await?.value {
         return Ok(true);

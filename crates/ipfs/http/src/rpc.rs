@@ -1,7 +1,7 @@
-//! The part of Kubo's RPC that a cluster of blocks can answer: `POST /api/v0/…`.
+//! The subset of Kubo's RPC that a cluster can serve: `POST /api/v0/…`.
 //!
-//! Answers, errors and options have the form that clients of Kubo know. An absent block is reported at once, where Kubo
-//! would ask its network: only pins fetch.
+//! Responses, errors and options have the format that Kubo's clients expect. An absent block is reported immediately,
+//! where Kubo would ask its network: only pins fetch.
 
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ async fn respond(
         query = std::iter::once(("arg", argument.as_bytes())).chain(query.pairs()).collect();
     }
     let lacks_swarm = served.node.swarm().is_none() && unsupported::needs_swarm(command);
-    // Every client may learn what to do instead.
+    // Without a swarm, the command only returns advice, which any client may read.
     let scope = if lacks_swarm { TokenScope::Read } else { guard::scope_of(command) };
     let record = audit::begin(&parts, &caller, command, &query);
     if let Some(refusal) = guard::refusal(&parts, &caller, command, scope) {
@@ -116,7 +116,7 @@ async fn respond(
         response.headers_mut().insert(options::IGNORED, names);
     }
     if let Some(name) = file_name.filter(|_| matches!(command, "cat" | "get") && response.status().is_success()) {
-        // Browsers save the answer, and never show a stranger's file at the address of the RPC.
+        // Make browsers save the response, so that they never display an untrusted file under the RPC's origin.
         let value = HeaderValue::try_from(disposition("attachment", &name));
         response.headers_mut().extend(value.map(|value| (CONTENT_DISPOSITION, value)));
     }
@@ -210,7 +210,7 @@ fn unknown() -> Response {
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
 
-/// Whether a command tells what is inside of blocks.
+/// Whether a command reveals the content of blocks.
 fn reads_content(command: &str) -> bool {
     matches!(
         command,

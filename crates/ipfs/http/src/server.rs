@@ -57,7 +57,7 @@ impl Server {
         Self::bind_as(node, config, |address| AddressScope::of(address.ip())).await
     }
 
-    /// [`bind`](Self::bind) with a denylist that others obey too.
+    /// [`bind`](Self::bind) with a denylist that is shared with other components.
     ///
     /// # Errors
     ///
@@ -161,7 +161,7 @@ impl Server {
         self.served.denylist.clone()
     }
 
-    /// Makes the gateway go by the latest of `hosts`, in place of those of the configuration.
+    /// Makes the gateway use the latest value of `hosts`, instead of the hosts in the configuration.
     pub fn follow_hosts(&self, hosts: watch::Receiver<Arc<VirtualHosts>>) {
         *self.served.hosts.write() = hosts;
     }

@@ -1,4 +1,4 @@
-//! Keeps the gateway from answering by outdated settings of the cluster.
+//! Keeps the gateway from responding while its copy of the cluster's settings is outdated.
 
 use axum::Router;
 use axum::extract::Request;
@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 use blockraft_node::Node;
 use tracing::debug;
 
-/// Belongs outside of the check of access, which needs the host names of the sites.
+/// This middleware must run before the access check, which needs the host names of the sites.
 pub(crate) fn gated(router: Router, node: Node) -> Router {
     router.layer(from_fn(move |request: Request, next: Next| {
         let node = node.clone();

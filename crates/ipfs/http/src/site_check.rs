@@ -1,4 +1,4 @@
-//! The checks of a stored root, for those who deploy it. That of `_redirects` runs the gateway's code.
+//! Checks a stored root before it is deployed as a site. The check of `_redirects` runs the gateway's own code.
 
 use std::collections::BTreeSet;
 
@@ -70,7 +70,7 @@ async fn visit<A: BlockAccess + Clone>(
     Err(refusal)
 }
 
-/// The text of a refusal; as the error if it says nothing about the site.
+/// The message of a gateway error: `Ok` if it describes a problem of the site, otherwise `Err`.
 fn problem(refusal: GatewayError) -> Result<String, String> {
     if refusal.is_about_a_block() { Err(refusal.text) } else { Ok(refusal.text) }
 }

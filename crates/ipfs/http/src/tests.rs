@@ -1,4 +1,4 @@
-//! Servers over a lone node in memory, asked through real sockets.
+//! Servers on a single in-memory node, queried through real sockets.
 
 mod access;
 mod api_origins;

@@ -26,10 +26,10 @@ struct ActiveCertificate {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum TlsError {
-    /// The text holds no sound certificate.
+    /// The text holds no valid certificate.
     #[error("reading the certificate as PEM")]
     Certificate(#[source] pem::Error),
-    /// The text holds no sound key.
+    /// The text holds no valid key.
     #[error("reading the key as PEM")]
     Key(#[source] pem::Error),
     /// Certificate and key don't belong together, or have an unknown kind.
@@ -47,7 +47,7 @@ impl TlsCertificate {
         Ok(Self { newest: Arc::new(RwLock::new(read(certificate, key)?)) })
     }
 
-    /// Shows another certificate to all clients from now on. Open connections go on.
+    /// Presents another certificate to all clients from now on. Open connections aren't affected.
     ///
     /// # Errors
     ///
@@ -62,7 +62,7 @@ impl TlsCertificate {
         Arc::clone(&self.newest.read().config)
     }
 
-    /// When the certificate ends, in seconds since 1970.
+    /// When the certificate expires, in seconds since 1970.
     pub(crate) fn end(&self) -> Option<i64> {
         self.newest.read().end
     }

@@ -18,7 +18,7 @@ use crate::audit::{self, RequestLogRecord};
 #[derive(Debug, Default)]
 pub(crate) struct TrafficMetrics([RouteCounters; ROUTES.len()]);
 
-/// A group of routes. No text of a client becomes a label.
+/// A group of routes. Text from a client never becomes a metric label.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RouteGroup {
     Gateway,
@@ -107,7 +107,7 @@ pub(crate) const ROUTES: [(RouteGroup, &str); 4] = [
     (RouteGroup::Other, "other"),
 ];
 
-/// The first is for requests that ended before their answer.
+/// The first is for requests that ended before their response.
 pub(crate) const STATUSES: [&str; 5] = ["none", "2xx", "3xx", "4xx", "5xx"];
 
 pub(crate) const SECONDS: [f64; 14] =

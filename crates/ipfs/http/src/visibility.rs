@@ -1,4 +1,4 @@
-//! The blocks that a client of the gateway may learn of.
+//! Which blocks are visible to a client of the gateway.
 
 use axum::http::request::Parts;
 use blockraft_blocks::{Cid, CidTarget, Multihash};
@@ -28,7 +28,8 @@ impl BlockVisibility {
         match self {
             Self::All => Ok(true),
             Self::Shared => {
-                // The node's other places for long reads stay free for the swarm and for holders of tokens.
+                // One walk at a time, so that the node's other slots for long reads stay free for the swarm and for
+                // token holders.
                 let _turn = served.walk.lock().await;
                 served.node.is_marked_shared(name).await
             }
@@ -37,7 +38,7 @@ impl BlockVisibility {
 
     /// An identity CID needs a mark too: otherwise, anybody could make the gateway serve a page of their own.
     pub(crate) async fn includes_root(self, served: &HandlerState, root: &Cid) -> Result<bool, ReadError> {
-        // Clients probe a gateway with the empty one.
+        // Clients probe a gateway with the empty identity CID.
         let is_probe = matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
         Ok(self == Self::All || is_probe || self.includes(served, PinRoot::for_cid(root).dag_node().multihash).await?)
     }

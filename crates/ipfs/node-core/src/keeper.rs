@@ -1,5 +1,5 @@
-//! Background tasks for pins, written as futures over a [`PinKeeperHost`]. The crate has no runtime or clock of its own, so a
-//! node and the simulator run the same code.
+//! Background tasks for pins, written as futures over a [`PinKeeperHost`]. This module has no runtime or clock of its
+//! own, so a node and the simulator run the same code.
 //!
 //! - [`lead`] finishes work left over from requests. It completes, abandons, replaces, releases, measures and converts
 //!   pins, and refunds the quota charged for lost uploads.

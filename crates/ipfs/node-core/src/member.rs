@@ -1,26 +1,27 @@
 //! The logic of a blockraft node, as state machines without threads, tasks, clocks or sockets.
 //!
-//! The crate decides which entries may be appended, what a committed entry does, and the next step of each read or
-//! write. The state machine of one request is called a *course*. `blockraft-node` adds the runtime, and the simulator
-//! runs the same code in virtual time to test the handling of lost writes, stale reads and rolled-back disks.
+//! This module decides which entries may be appended, what a committed entry does, and the next step of each read or
+//! write. Each request has its own state machine, such as `ReadMachine` or `WriteMachine`. `blockraft-node` adds the
+//! runtime, and the simulator runs the same code in virtual time to test the handling of lost writes, stale reads and
+//! rolled-back disks.
 //!
 //! # Modules
 //!
 //! ```text
-//!   assembly        builds a member from its log, catalog and block store at startup
-//!     gate          the payload gate in front of the core: an entry enters the log after its blocks
-//!     decoded       the body of an entry, decoded once and shared
-//!     machine       the catalog as the driver's state machine
-//!     applied_feed  the results of applied entries, in order, for the data plane
-//!     export_reader the chunks of a snapshot, with their share of the records of gradual pins
-//!     replay        reports the log's blocks to the data plane before it may reclaim anything
-//!   write_course    one write: when to replicate payloads, submit, back off and respond
-//!   write_batch     which commands go into one entry together
-//!   forwarding      where a batch goes, and what the response means
-//!   read_course     one read: when to take a read index, read the copy, repair it and respond
-//!   batch_course    the same for a batch of blocks
-//!   freshness       how long a replica may serve reads without contacting another member
-//!   lost_tail       whether a node may start after losing its last log entries
+//!   components          builds a member from its log, catalog and block store at startup
+//!     gate              the payload gate in front of the core: an entry enters the log after its blocks
+//!     decoded           the body of an entry, decoded once and shared
+//!     machine           the catalog as the driver's state machine
+//!     applied_feed      the results of applied entries, in order, for the data plane
+//!     export_reader     the chunks of a snapshot, with their share of the records of gradual pins
+//!     replay            reports the log's blocks to the data plane before it may reclaim anything
+//!   write_machine       one write: when to replicate payloads, submit, back off and respond
+//!   write_batch         which commands go into one entry together
+//!   forwarding          where a batch goes, and what the response means
+//!   read_machine        one read: when to take a read index, read the copy, repair it and respond
+//!   batch_read_machine  the same for a batch of blocks
+//!   freshness           how long a replica may serve reads without contacting another member
+//!   lost_tail           whether a node may start after losing its last log entries
 //! ```
 //!
 //! # Examples
@@ -41,7 +42,8 @@
 //!
 //! # The contract
 //!
-//! 1. Perform each step that a course requests, then report the result to it. A course returns its response once.
+//! 1. Perform each step that a request's state machine asks for, then report the result to it. The machine returns its
+//!    response once.
 //! 2. Perform data plane effects in the order they are emitted, and pass the results of applied entries to the gate in
 //!    log order.
 //! 3. Take all timestamps from one monotonic clock in this process.

@@ -1,6 +1,6 @@
 //! The object formats that blockraft uses for backups and tiered storage.
 //!
-//! Layer 2. Every later release reads these formats, and must restore `tests/released/backup-1.tar.xz`.
+//! Every later release reads these formats, and must restore `tests/released/backup-1.tar.xz`.
 //!
 //! | key | content |
 //! |---|---|

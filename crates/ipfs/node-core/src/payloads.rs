@@ -10,20 +10,19 @@
 //! [`ExchangeEffect`]s ask the caller to write, read and send, and [`ExchangeInput`]s report the results. The exchange takes no part in
 //! voting or in committing entries.
 //!
-//! # Dependencies
+//! # Structure
 //!
-//! Layer 1, built on `blockraft-types` and `blockraft-blocks` (for multihashes). The node runs one exchange next to its
-//! Raft replica, in the same loop, and performs the effects; this part of the node is called the *shell*. Each
-//! responsibility has its own module:
+//! The node runs one exchange next to its Raft replica, in the same loop, and performs the effects; this part of the
+//! node is called the *shell*. Each responsibility has its own module:
 //!
 //! ```text
 //!   put at this node ──> dissemination ── lane ──> peers          push from a peer, fetched payload
 //!                              │                                        │
 //!                              ▼                                        ▼
-//!   proposal at the leader ─> proposal ────────> ledger <──────────── arrivals
+//!   proposal at the leader ─> proposal ────────> ledger <──────────── announced_payloads
 //!   entries from the leader ─> gate ───────────>   ▲  │ ▲
-//!   repairs, what is missing ─> fetch              │  ▼ └── inline (bodies out of applied entries)
-//!   snapshots: exports (given) and import (got)    │
+//!   repairs, missing blocks ──> fetch              │  ▼ └── inline (bodies out of applied entries)
+//!   snapshot_exports, snapshot_import              │
 //!                                     log_names, serve   reclamation
 //! ```
 //!

@@ -1,18 +1,18 @@
 //! Tiered storage in a bucket: packing, eviction, cold reads, checkpoints and pack removal.
 //!
-//! The catalog records which blocks exist and where; this crate moves the data. See `docs/design/bucket.md` for the
+//! The catalog records which blocks exist and where; this module moves the data. See `docs/design/bucket.md` for the
 //! design.
 //!
-//! # Dependencies
+//! # Structure
 //!
-//! Layer 3. The code is async but runtime-independent: a [`TieringHost`] provides time, randomness and I/O. `blockraft-node`
-//! is the host in production, and the simulator runs the same code in virtual time.
+//! The code is async but runtime-independent: a [`TieringHost`] provides time, randomness and I/O. `blockraft-node` is
+//! the host in production, and the simulator runs the same code in virtual time.
 //!
 //! ```text
-//!   Chores::lead    on the leader:    queue  checkpoint (point)  expiry  tidy (repack, removal)  sweep (rescue)  purge  scrub
-//!   Chores::serve   on every member:  guard  report  eviction  returning  refill  fetch_back
-//!   read            a block that has no local copy
-//!   Uploader        one pack: reserve, upload, read back, locate, seal
+//!   TieringTasks::lead   on the leader:    queue  checkpoint (point)  expiry  pack_compaction  sweep  purge  scrub
+//!   TieringTasks::serve  on every member:  guard  report  eviction  promotion  refill  fetch_back
+//!   read                 a block that has no local copy
+//!   PackUploader         one pack: reserve, upload, read back, locate, seal
 //! ```
 //!
 //! # Caller requirements

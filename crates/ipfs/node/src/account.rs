@@ -42,16 +42,17 @@ enum ChargedAccount {
 struct OwnerAccount {
     node: Node,
     owner: Owner,
-    /// The number of the upload since the last acknowledgement, once it may have charges.
+    /// The id of the upload that began at the last acknowledgement. `None` until the upload may have charges.
     upload: parking_lot::Mutex<Option<u64>>,
-    /// The blocks that were charged since then. Beyond [`NAMES_MAX`], the list is incomplete, and the catalog is scanned.
+    /// The blocks that were charged since the last acknowledgement. Beyond [`NAMES_MAX`], the list is incomplete, and
+    /// the catalog is scanned.
     names: parking_lot::Mutex<BTreeSet<Multihash>>,
     /// Each put holds a read lock, so that a refund comes after all puts.
     has_failed: RwLock<bool>,
     has_collected: AtomicBool,
 }
 
-/// What becomes of the charges of an upload.
+/// How the charges of an upload are settled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ChargeOutcome {
     Acknowledge,
@@ -68,10 +69,10 @@ struct TokenAccount {
     balance: Mutex<AccountBalance>,
 }
 
-/// Bytes of a call.
+/// The byte counts of one call.
 #[derive(Clone, Copy, Debug, Default)]
 struct AccountBalance {
-    /// Charged and not used.
+    /// Bytes that were charged but not used yet.
     left: u64,
     used: u64,
 }
@@ -143,15 +144,16 @@ impl QuotaAccount {
         }
     }
 
-    /// Ties an owner's charges to an import, before the first put. The leader discards those that outlast it.
+    /// Ties an owner's charges to an import, before the first put. The leader discards charges that outlast the import.
     pub(crate) fn tie_to(&self, import: ImportId) {
         if let ChargedAccount::Owner(account) = &self.0 {
             *account.upload.lock() = Some(OwnerChange::upload_of(import));
         }
     }
 
-    /// Settles the charges that are [tied](Self::tie_to) to `import`, and accepts no more puts. Returns false if the import
-    /// didn't belong to this upload alone until the end. Then the leader may have discarded charges, or will do so.
+    /// Settles the charges that are [tied](Self::tie_to) to `import`, and accepts no more puts. Returns false if the
+    /// import didn't belong exclusively to this upload until the end. In that case the leader may have discarded
+    /// charges, or will do so.
     pub(crate) async fn settle(&self, import: ImportId, settlement: ChargeOutcome) -> Result<bool, ChargeError> {
         let ChargedAccount::Owner(account) = &self.0 else { return Ok(true) };
         *account.has_failed.write().await = true;
@@ -162,19 +164,20 @@ impl QuotaAccount {
                 account.settle(upload, settlement).await?;
                 Ok(account.imports_of(upload).await?.contains(&import))
             }
-            // Two imports of one log entry may, very rarely, give the same number.
+            // Very rarely, two imports of the same log entry map to the same upload id.
             ChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => Ok(false),
             ChargeOutcome::Discard => account.settle(upload, settlement).await.map(|()| true),
         }
     }
 
-    /// Refunds what isn't tied to an import.
+    /// Refunds the charges that aren't tied to an import.
     pub(crate) async fn refund(self: Arc<Self>) {
         let ChargedAccount::Owner(account) = &self.0 else { return };
         *account.has_failed.write().await = true;
         let Some(upload) = account.upload.lock().take() else { return };
         if account.settle(upload, ChargeOutcome::Discard).await.is_err() {
-            // The request may have failed for lack of a quorum. Its response doesn't wait for one.
+            // The request may have failed because there is no quorum, so refund in the background and don't delay the
+            // response.
             runtime::spawn(self.keep_discarding(upload));
         }
     }
@@ -205,11 +208,11 @@ impl QuotaAccount {
         self: &Arc<Self>,
         blocks: Vec<Block>,
     ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
-        // A call may end while blocks are under way, and the account has to learn their fate all the same.
+        // The caller may drop the future while puts are in flight, but the account still needs their outcome.
         runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
     }
 
-    /// Like [`put_many`](Self::put_many), but a refusal gives the sizes.
+    /// Like [`put_many`](Self::put_many), but a quota error includes the sizes.
     pub(crate) async fn put_or_explain(
         self: &Arc<Self>,
         blocks: Vec<Block>,
@@ -228,8 +231,8 @@ impl QuotaAccount {
         written
     }
 
-    /// Stores and charges the [`IdentityPlaceholder`] of each identity CID among `roots`. Call this method before pinning them: a pin
-    /// stores its stand-in without an account.
+    /// Stores and charges the [`IdentityPlaceholder`] of each identity CID among `roots`. Call this method before
+    /// pinning them: a pin stores the placeholder without charging an account.
     ///
     /// # Errors
     /// See [`ChargeError`]. Don't pin the roots then.
@@ -251,7 +254,7 @@ impl QuotaAccount {
         }
     }
 
-    /// Returns the bytes that were charged ahead, so that other calls can use them.
+    /// Refunds the bytes that were charged in advance but not used, so that other calls can use them.
     pub(crate) async fn give_back_unused(&self) {
         let ChargedAccount::Token(account) = &self.0 else { return };
         let left = core::mem::take(&mut account.balance.lock().await.left);
@@ -295,7 +298,7 @@ impl OwnerAccount {
             sizes.iter().enumerate().filter(|(index, _)| has_failed(*index)).map(|(_, (name, _))| *name).collect();
         if let Some(through) = through {
             for names in Vec::from_iter(Names::lists(&failed)) {
-                // The leader sweeps what is left.
+                // If the refund fails, the leader's sweep refunds the remaining charges.
                 if self.node.request(None, RequestCommand::Refund { names, through }).await.is_err() {
                     break;
                 }
@@ -322,7 +325,7 @@ impl OwnerAccount {
         }
     }
 
-    /// The catalog knows the blocks of a large upload, so that the node needs no memory for their names.
+    /// The catalog records which blocks a large upload has, so the node needn't keep their multihashes in memory.
     async fn settle(&self, upload: u64, settlement: ChargeOutcome) -> Result<(), ChargeError> {
         let known = Vec::from_iter(self.names.lock().iter().copied());
         let reader = &self.node.shared.reader;
@@ -357,7 +360,7 @@ impl OwnerAccount {
         }
     }
 
-    /// The open imports that give the number `upload`.
+    /// The open imports that map to the upload id `upload`.
     async fn imports_of(&self, upload: u64) -> Result<Vec<ImportId>, ReadError> {
         let open = self.node.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?.value;
         Ok(open.iter().map(|(import, _)| import).filter(|import| OwnerChange::upload_of(*import) == upload).collect())
@@ -415,7 +418,8 @@ impl TokenAccount {
         });
         let owed = bytes_of(stored.collect());
         self.balance.lock().await.left += paid.saturating_sub(owed);
-        // A block that was deleted since the look-up is back, and counts even beyond the quota.
+        // A block that was deleted after the lookup has now been stored again. Charge it, even if that exceeds the
+        // quota.
         if paid < owed
             && let Err(error) = self.ledger.add(owed - paid, owed - paid, u64::MAX).await
         {
@@ -424,7 +428,7 @@ impl TokenAccount {
         Ok(written)
     }
 
-    /// Takes bytes from the quota. Each charge is a write of the cluster, so a long upload charges ahead.
+    /// Takes bytes from the quota. Each charge is a replicated write, so a long upload charges in advance.
     async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
         let mut balance = self.balance.lock().await;
         if balance.left < bytes {
@@ -443,14 +447,15 @@ impl Drop for TokenAccount {
         let ledger = self.ledger.clone();
         let left = self.balance.get_mut().left;
         if runtime::can_spawn() && left > 0 {
-            // A call may end by a disconnect, without time to wait.
+            // A call may end with a disconnect and can't wait then, so refund in the background.
             runtime::spawn(async move { ledger.subtract(left).await });
         }
     }
 }
 
 impl TokenUsageCounter {
-    /// Adds at least `least` bytes, and up to `most` if the quota has room. Returns how many.
+    /// Adds at least `least` bytes to the usage, and up to `most` if the quota allows. Returns the number of bytes
+    /// added.
     async fn add(&self, least: u64, most: u64, quota: u64) -> Result<u64, ChargeError> {
         let mut added = 0;
         self.change(|used| {
@@ -471,7 +476,7 @@ impl TokenUsageCounter {
     async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {
         let node = &self.node;
         let name = self.name.usage_label();
-        // Calls through this node take turns. The compare-and-swap notices calls through other nodes.
+        // A lock serializes the calls through this node. The compare-and-swap detects calls through other nodes.
         let index = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
         let charge_locks = &node.shared.charging;
         let _charge_lock = match charge_locks.get(index % charge_locks.len()) {
@@ -479,10 +484,10 @@ impl TokenUsageCounter {
             None => None,
         };
         for attempt in 0..ATTEMPTS_MAX {
-            // The local replica may lag. Then the first change fails.
+            // The local replica may lag. In that case the first compare-and-swap fails.
             let consistency = if attempt == 0 { Consistency::Local } else { Consistency::Linearizable };
             let token = node.reference(self.name.token_label(), consistency).await?.value;
-            // A new token of the same name has a usage of its own.
+            // A new token with the same name has its own usage.
             if token.is_none_or(|reference| reference.target != self.token.to_target()) {
                 if attempt == 0 {
                     continue;
@@ -498,7 +503,7 @@ impl TokenUsageCounter {
             match node.change_reference(ReferenceChange { name: name.clone(), expected, target }).await {
                 Ok(_) => return Ok(()),
                 Err(ReferenceError::Write(error)) => return Err(error.into()),
-                // Another call was faster.
+                // Another call changed the usage first.
                 Err(_) => {}
             }
         }
@@ -506,16 +511,16 @@ impl TokenUsageCounter {
     }
 }
 
-/// The most bytes that a call charges ahead of its blocks. A crash of the node loses them to the token.
+/// The maximum number of bytes that a call charges in advance. If the node crashes, they stay charged to the token.
 const AHEAD_BYTES_MAX: u64 = 8 << 20;
 
-/// The names that an account remembers, apart from those of its last charge.
+/// The maximum number of multihashes that an account remembers, in addition to those of its last charge.
 const NAMES_MAX: usize = 1_024;
 
-/// Stand-ins that are charged and put together.
+/// The maximum number of identity placeholders that are charged and put together.
 const STAND_INS_MAX: usize = 256;
 
-/// After a failed attempt, another call has been charged.
+/// The maximum number of attempts to update the usage. Each failed attempt means that another call succeeded.
 const ATTEMPTS_MAX: usize = 64;
 
 /// A refund is retried for at least an hour.

@@ -1,7 +1,7 @@
-//! The comparison of the members' catalogs.
+//! The catalog audit, which compares the members' catalogs.
 //!
-//! An entry begins a round. Each member reads its catalog as of that entry, and reports in a reference of its own. The
-//! leader turns the reports into the alarm, which the catalog obeys.
+//! A log entry begins an audit round. Each member reads its catalog as of that entry, and reports the result in its own
+//! reference. From the reports, the leader raises or clears the alarm, which the catalog enforces.
 
 pub(crate) mod reading;
 pub(crate) mod records;

@@ -1,4 +1,4 @@
-//! Why an account has refused bytes.
+//! The errors of charging a quota account.
 
 use blockraft_catalog::ForeignRecord;
 use blockraft_input::size::human;
@@ -28,10 +28,10 @@ pub enum ChargeError {
     /// A newer release wrote the usage.
     #[error("reading the token's usage")]
     Foreign(#[from] ForeignRecord),
-    /// The charge isn't known to have happened.
+    /// The write of the charge failed, or its outcome is unknown.
     #[error("updating the token's usage")]
     Write(#[from] WriteError),
-    /// Other charges came first too often.
+    /// The charge lost too many races against concurrent charges.
     #[error("too many concurrent writes with the token")]
     Contended,
     /// The token doesn't exist any more.
@@ -68,7 +68,7 @@ pub enum ChargeError {
         quota: u64,
         /// The owner's usage.
         used: u64,
-        /// The part of the usage that is uploads without a pin.
+        /// The part of the usage that consists of unpinned uploads.
         unpinned: u64,
         /// The bytes that didn't fit.
         wanted: u64,
@@ -76,7 +76,7 @@ pub enum ChargeError {
 }
 
 impl ChargeError {
-    /// Whether a quota, or a limit that follows from it, has refused the bytes.
+    /// Whether the bytes were refused because of a quota, or of a limit derived from the quota.
     #[doc(hidden)]
     #[must_use]
     pub const fn is_refusal(&self) -> bool {
@@ -96,6 +96,7 @@ pub(crate) fn usage_in_words(used: u64, unpinned: u64, quota: u64) -> String {
     if unpinned == 0 { total } else { format!("{total}, {} of that by unpinned uploads", human(unpinned)) }
 }
 
-/// How an owner gets quota back. With any other token, the command would delete all unpinned blocks of the cluster.
+/// Advice on how an owner can free quota. With a token that has no owner, the suggested command would delete all
+/// unpinned blocks of the cluster.
 pub(crate) const QUOTA_ADVICE: &str = "remove pins, delete unpinned uploads (`ipfs repo gc` with the owner's token), \
     or ask the operator to raise the quota";

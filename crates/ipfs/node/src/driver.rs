@@ -1,4 +1,4 @@
-//! The driver of a node: the catalog as its state machine, the data plane at its gate.
+//! The node's Raft driver types: the catalog is the state machine, and the data plane is the gate.
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;

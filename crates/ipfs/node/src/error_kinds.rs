@@ -1,4 +1,4 @@
-//! The kinds of this crate's errors.
+//! Maps this crate's errors to an `ErrorKind`.
 
 use std::error::Error;
 

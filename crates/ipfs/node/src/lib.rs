@@ -4,7 +4,7 @@
 //! crate connects the components through their traits, and depends on neither RocksDB nor QUIC. It sees consensus only
 //! as proposal results: accepted, redirected to the leader, or unknown.
 //!
-//! # Dependencies
+//! # Structure
 //!
 //! ```text
 //!             your program, blockraft-service, blockraft (the binary)
@@ -21,8 +21,9 @@
 //!   LogStore       Transport       BlockStore      catalog Table
 //! ```
 //!
-//! [`blockraft_member`] contains the sans-IO logic, which the simulator also runs: the payload gate, the catalog state
-//! machine, log replay at startup, and the steps of reads and writes. This crate adds the async tasks and the API.
+//! The `member` module of `blockraft-node-core` contains the sans-IO logic, which the simulator also runs: the payload
+//! gate, the catalog state machine, log replay at startup, and the steps of reads and writes. This crate adds the async
+//! tasks and the API.
 //!
 //! # Threads and tasks
 //!

@@ -12,7 +12,7 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum MembersError {
-    /// Refused for good: the request itself is wrong.
+    /// Refused permanently: the request itself is invalid.
     #[error("refused: {0}")]
     Refused(ChangeRefusal),
     /// Nothing was changed, because a removed member may have the last copy of a block or an IPNS key. Let the others
@@ -34,7 +34,7 @@ pub enum MembersError {
     NotYet {
         /// How long the node tried.
         within: Duration,
-        /// The last obstacle.
+        /// The last reason why the change couldn't proceed.
         reason: MembersObstacle,
     },
     /// This node is stopping or has stopped.

@@ -1,8 +1,8 @@
-//! The cluster's mutable folders: one reference names the root, and a compare-and-swap moves that reference.
+//! The cluster's MFS (Mutable File System): one reference names the root, and a compare-and-swap moves that reference.
 //!
 //! # Small changes
 //!
-//! 1. Changes queue up on the node. One task waits for the node's turn, and reads the root with a read index.
+//! 1. Changes queue up on the node. One task waits for the node's commit permit, and reads the root with a read index.
 //! 2. The task applies the changes in order to a draft in memory. A rejected change leaves the draft untouched.
 //! 3. The node puts the blocks of the final root, followed by a `CommitFolders` command. Only the final root is stored,
 //!    because each stored version of a directory rewrites one catalog record per link.
@@ -17,7 +17,8 @@
 //!
 //! 1. The node opens an import, which protects the blocks of every root that the change sees.
 //! 2. It does the slow work without a lock: it uploads a write into a new version of the file, and pins large content.
-//! 3. The change waits for its turn, reads the root, and rewrites the directories between the file and the root.
+//! 3. The change waits for the commit permit, reads the root, and rewrites the directories between the file and the
+//!    root.
 //! 4. The node pins the new root, and moves the reference. The change takes effect at this point.
 //! 5. If the swap fails, the change returns to step 3. If the file itself has changed, the written bytes are copied into
 //!    the newer file.

@@ -87,24 +87,24 @@ pub(crate) struct NodeState {
     pub(crate) rollback_guard: Arc<RollbackGuard>,
     pub(crate) verifier: HashVerifier,
     pub(crate) put_timer: Arc<PutTimer>,
-    /// Blocks asked for since the start.
+    /// The number of blocks requested since the node started.
     pub(crate) gets: AtomicU64,
     pub(crate) gc: Arc<GcState>,
-    /// Places for blocks that are held in memory to read their links.
+    /// Limits how many blocks are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
     pub(crate) memory_budget: MemoryBudget,
     pub(crate) leases: Arc<ImportLeases>,
     pub(crate) dumps: OpenDumps,
     pub(crate) readings: Arc<AuditReadState>,
     pub(crate) put_session: OwnSession,
-    /// Only for the uploads of owners: the catalog tells them from other puts by their session.
+    /// Only for the uploads of owners: the catalog distinguishes them from other puts by their session.
     pub(crate) upload_session: OwnSession,
-    /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
+    /// Separate from the put session, so that puts that wait for free space don't block the commands that free it.
     pub(crate) command_session: OwnSession,
     pub(crate) mfs_inbox: crate::mfs::inbox::MfsInbox,
-    /// Held by the change of the mutable folders that is under way.
+    /// Held by the MFS change in progress.
     pub(crate) mfs_commit_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Turns for changes of quotas; the calls of one token share one.
+    /// Locks that serialize quota charges. All calls with the same token use the same lock.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: SwarmAttachment,
     pub(crate) settings: crate::settings_state::SettingsState,
@@ -139,7 +139,7 @@ impl Node {
 
     /// The free bytes of the disk under the node's blocks; `None` if the store can't tell.
     ///
-    /// Waits while the disk doesn't answer.
+    /// Waits while the disk is unresponsive.
     pub async fn free_bytes(&self) -> Option<u64> {
         self.shared.blocks.free_bytes().await
     }
@@ -150,7 +150,7 @@ impl Node {
         self.shared.transport.connect_error(peer).map(|failure| failure.to_string())
     }
 
-    /// The last moments of the certificates by which the other members know this node, if the transport has any.
+    /// The expiry times of the certificates that identify this node to the other members, if the transport has any.
     #[must_use]
     pub fn certificate_ends(&self) -> Option<CertificateEnds> {
         self.shared.transport.certificate_ends()
@@ -158,15 +158,15 @@ impl Node {
 
     /// High-water marks of the other members, to detect a member whose disk was rolled back.
     ///
-    /// Keep the marks over restarts: look every second or so, write them after a change, and pass them to the [next
-    /// start](crate::NodeConfig::witness).
+    /// Persist the marks across restarts: poll them about once a second, write them when they change, and pass them to
+    /// the [next start](crate::NodeConfig::witness).
     #[must_use]
     pub fn witness(&self) -> HighWaterMarks {
         self.shared.rollback_guard.marks()
     }
 
-    /// Processes of the other members that took part in consensus, for a transport that refuses a process after its
-    /// node was started again elsewhere.
+    /// Records which processes of the other members took part in consensus, so that a transport can refuse a process
+    /// whose node has since been started elsewhere.
     #[must_use]
     pub fn heard_starts(&self) -> Arc<CloneDetector> {
         self.shared.rollback_guard.starts()
@@ -229,8 +229,8 @@ impl Node {
     /// [parts](crate::Parts); once they are dropped, the same files may be opened again. If a write doesn't end in
     /// time, the node traces a warning and stops waiting, and the files may still be in use.
     ///
-    /// The bound doesn't cover a part that blocks its caller's thread. The stores on disks do so at the end of their
-    /// close, and when they are dropped: they wait for their threads, even for one that hangs in the disk.
+    /// The time limit doesn't cover a part that blocks its caller's thread. The disk-backed stores do so at the end of
+    /// their close, and when they are dropped: they wait for their threads, even for one that hangs on disk I/O.
     pub async fn shutdown(&self) -> StopReason {
         let shared = &self.shared;
         shared.writer.close();
@@ -249,17 +249,18 @@ impl Node {
         reason
     }
 
-    /// The watch for further tasks without which this node must not run on.
+    /// Supervises additional tasks that this node must not keep running without.
     #[must_use]
     pub fn task_watch(&self) -> TaskWatch {
         self.shared.tasks.watch.clone()
     }
 
-    /// Refuses new writes, ends those that certainly aren't proposed, and waits up to `timeout` until requests of
-    /// other nodes are answered. Then a leader begins to hand over, so that the other members can write again.
+    /// Refuses new writes, fails those that certainly weren't proposed, and waits up to `timeout` until it has
+    /// responded to the requests of other nodes. Then a leader begins to transfer leadership, so that the other members
+    /// can write again.
     ///
-    /// Call this method before a [shutdown](Self::shutdown), or after the node was removed. Requests without an answer
-    /// end as unknown for the node that sent them.
+    /// Call this method before a [shutdown](Self::shutdown), or after the node was removed. A request without a
+    /// response has an unknown outcome on the node that sent it.
     pub async fn finish(&self, timeout: Duration) {
         self.shared.writer.close();
         self.shared.requests.finish(timeout).await;
@@ -304,7 +305,7 @@ impl Node {
     }
 }
 
-// The cluster's time, and timeouts that follow the distance between its members.
+// The cluster's time, and timeouts that adapt to the round-trip time between members.
 impl Node {
     /// The median of the voters' clocks. Count [expiries](crate::PinSet::expiring) from it, because this machine's clock
     /// may be wrong.
@@ -331,11 +332,12 @@ impl Node {
 }
 
 impl Node {
-    /// Waits until this node obeys the cluster's settings, as recent as a [confirmed](crate::Consistency::Confirmed) read.
+    /// Waits until this node enforces the cluster's settings, in a version as recent as a
+    /// [confirmed](crate::Consistency::Confirmed) read.
     ///
-    /// After three seconds without a leader, the last known settings will do. Call this before you give a block to a
-    /// stranger. A node without a server has no such settings, and returns at once. So does a node that has caught up
-    /// since its start, in a cluster that never had a setting.
+    /// After three seconds without a leader, the last known settings are used. Call this before serving a block to an
+    /// unauthenticated client or an unknown peer. A node without a server has no such settings, and returns at once. So
+    /// does a node that has caught up since its start, in a cluster that never had a setting.
     ///
     /// A large denylist is loaded in the background: its previous version and the appended rules apply meanwhile.
     ///
@@ -347,7 +349,7 @@ impl Node {
         let Some(in_force) = *gate.in_force.borrow() else { return Ok(()) };
         let deadline = reader.deadline();
         if reader.freshness.proof(reader.now()).is_none() {
-            // At the clock's origin, a proof of any age is valid.
+            // Passing the clock's origin as the current time accepts a freshness proof of any age.
             let has_caught_up = reader.freshness.proof(MonotonicTime(Duration::ZERO)).is_some();
             if has_caught_up && self.has_no_settings()? {
                 return Ok(());
@@ -405,7 +407,7 @@ impl Node {
         Ok(self.shared.reader.look_up(Consistency::Local, CatalogReader::is_expiry_paused).await?.value)
     }
 
-    /// Remembers a yes until the next entry, since every served block asks.
+    /// Caches a `true` result until the next entry is applied, since this is called for every served block.
     fn has_no_settings(&self) -> Result<bool, ReadError> {
         let applied = self.shared.reader.rows.state().position.index;
         let none_as_of = &self.shared.settings.none_as_of;
@@ -431,5 +433,6 @@ impl fmt::Debug for Node {
     }
 }
 
-/// To the leader, and from there to a majority. A request may first wait as long for the batch before it.
+/// The round trips of one request: one to the leader, and one from there to a majority. The request may first wait just
+/// as long for the previous batch.
 const ROUND_TRIPS: u32 = 4;

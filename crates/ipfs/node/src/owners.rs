@@ -19,7 +19,7 @@ pub enum OwnerError {
     /// The token with this name would act for a later owner of the same name.
     #[error("a token still names this owner: run `{}`", ShellCommand::new("blockraft token rm").operand(.0))]
     HasToken(String),
-    /// The rights break a rule.
+    /// The requested rights are invalid.
     #[error(
         "an owner has at most {GRANTS_MAX} references, none below blockraft/, and keeps the right to share until its pins with names that begin with public/ are removed"
     )]

@@ -1,4 +1,4 @@
-//! The parts of a node: one implementation for every seam.
+//! The parts of a node: one implementation of each storage and network trait.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use blockraft_catalog::Table;
 use blockraft_log::LogStore;
 use blockraft_transport::Transport;
 
-/// One implementation for every seam, to be swapped independently.
+/// One implementation of each storage and network trait. Each can be swapped independently.
 #[derive(Debug)]
 pub struct Parts {
-    /// The log of consensus.
+    /// The Raft log.
     ///
     /// The node owns the store, and creates its group there if necessary.
     pub log: Box<dyn LogStore>,

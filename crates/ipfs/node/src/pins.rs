@@ -1,4 +1,4 @@
-//! Pins and references. Only these modules and `node/pins.rs` tell immediate pins from gradual pins.
+//! Pins and references. Only these modules and `node/pins.rs` distinguish immediate pins from gradual pins.
 
 pub(crate) mod attempt;
 pub(crate) mod dag;

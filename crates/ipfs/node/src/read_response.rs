@@ -1,4 +1,4 @@
-//! Answers of a node: values with their positions in the log.
+//! A node's responses: values with their positions in the log.
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{BlockRecord, Outcome, RecordedOutcome};
@@ -25,14 +25,14 @@ impl From<RecordedOutcome> for Written {
     }
 }
 
-/// The answer to a read.
+/// The response to a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadResponse<T> {
-    /// The answer.
+    /// The value that was read.
     pub value: T,
-    /// A position that the replica had applied before answering.
+    /// A position that the replica had applied before responding.
     ///
-    /// Carry it to the next node that you ask.
+    /// Pass it to the next node that you read from.
     pub position: Position,
 }
 

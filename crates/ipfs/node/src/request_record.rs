@@ -205,7 +205,7 @@ const LINE_OBJECTS_MAX: usize = 16;
 
 const LETTERS_MAX: usize = 512;
 
-/// Half of a secret.
+/// The number of digits from which a string is redacted as a possible token secret: half the length of a secret.
 const SECRET_DIGITS_MIN: usize = 32;
 
 #[cfg(test)]

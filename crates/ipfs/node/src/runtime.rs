@@ -4,7 +4,8 @@
 //! Monotonic time comes from `tokio::time`, which a simulation pauses.
 //!
 //! In a simulation, threads and blocking work become tasks, which a test can delay, pause or crash. To keep runs
-//! reproducible, follow these rules in `node`, `peers`, `member`, `keeper` and `cold`:
+//! reproducible, follow these rules in this crate, in `blockraft-peers`, and in the modules `member`, `keeper` and
+//! `tiering` of `blockraft-node-core`:
 //!
 //! - Don't spawn, read the system clocks or draw random numbers directly.
 //! - Make every `select!` `biased`. Put stop signals first and the busiest branch last, so that none starves.

@@ -1,4 +1,4 @@
-//! The scrub: hashes the copies of all blocks of the catalog, and repairs bad copies from peers.
+//! The scrub: hashes the local copies of all blocks in the catalog, and repairs bad copies from peers.
 //!
 //! - A pass begins at startup if no completed pass is recorded, or if the store reports new damage, even if periodic passes
 //!   are off. Repairs are not rate-limited.

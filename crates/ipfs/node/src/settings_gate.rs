@@ -1,6 +1,7 @@
-//! Holds answers to strangers back until the cluster's settings are in force at this node.
+//! Delays responses to unauthenticated clients and unknown peers until the cluster's settings are in force on this
+//! node.
 //!
-//! The settings are references. Their meaning is known to the server, which runs the [`SettingsWatch`].
+//! The settings are stored as references. The server interprets them, and runs the [`SettingsWatch`].
 
 use core::time::Duration;
 
@@ -17,12 +18,12 @@ use crate::swarm::config::SharingPolicy;
 #[doc(hidden)]
 pub use blockraft_catalog::settings_records::KeyRecord;
 
-/// The end of the gate for the one task that puts settings in force.
+/// The handle for the one task that applies the cluster's settings.
 #[derive(Debug)]
 pub struct SettingsWatch {
     node: Node,
     ticks: Interval,
-    /// Counted and not timed, so that a pause of the process doesn't count.
+    /// Counted in ticks instead of elapsed time, so that a pause of the process doesn't count.
     ticks_without_leader: u32,
 }
 
@@ -48,7 +49,7 @@ impl SettingsWatch {
         Self { node, ticks, ticks_without_leader: 0 }
     }
 
-    /// Waits until the next look at the settings is due.
+    /// Waits until the settings should be checked again.
     pub async fn due(&mut self) {
         let node = &self.node;
         let gate = &self.node.shared.settings;
@@ -57,7 +58,8 @@ impl SettingsWatch {
             _ = self.ticks.tick() => {}
             () = gate.is_awaited.notified() => return,
         }
-        // A new member that hasn't come to its own admission may have a block, but not the later denial.
+        // A new member that hasn't yet applied the entry that added it may have a block, but not the later denylist
+        // rule for it.
         let is_member = node.memberships().borrow().membership.incarnation(node.shared.identity.node).is_some();
         let counts = is_member && node.current_leader().is_none();
         self.ticks_without_leader = if counts { self.ticks_without_leader.saturating_add(1) } else { 0 };
@@ -91,10 +93,10 @@ impl SettingsWatch {
     }
 }
 
-/// The beginning of the references with the cluster's settings. The key follows.
+/// The name prefix of the references that hold the cluster's settings. The setting's key follows.
 pub const SETTINGS: &str = blockraft_catalog::settings_records::SETTINGS;
 
 const TICK: Duration = Duration::from_millis(250);
 
-/// Time enough for an election, and for a member that has just started to hear of the leader.
+/// Long enough for an election, and for a member that has just started to learn who the leader is.
 const ALONE_TICKS: u32 = 12;

@@ -1,4 +1,4 @@
-//! How far a node obeys the cluster's settings.
+//! Tracks which of the cluster's settings are in force on this node.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::swarm::config::SharingPolicy;
 
 #[derive(Debug, Default)]
 pub(crate) struct SettingsState {
-    /// The entry whose settings are in force; `None` if nobody follows the settings.
+    /// The entry whose settings are in force; `None` if no task watches the settings.
     pub(crate) in_force: watch::Sender<Option<LogIndex>>,
     /// The last change that was read, and the settings that aren't in force, by the hash of their key.
     pub(crate) progress: Mutex<Option<(LogIndex, BTreeMap<Multihash, SettingStatus>)>>,

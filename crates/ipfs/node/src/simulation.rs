@@ -252,7 +252,7 @@ impl SimulatedProcess {
         self.0.lock().observer.clone()
     }
 
-    /// Sets a number by which a log subscriber can tell whose event it sees.
+    /// Sets a number by which a log subscriber can identify the process that emitted an event.
     pub fn set_label(&self, label: usize) {
         self.0.lock().label = Some(label);
     }
@@ -392,7 +392,7 @@ impl Drop for RunGuard {
 
 const MAIN: u64 = 1;
 
-/// Polls while virtual time stands still.
+/// The maximum number of polls without virtual time advancing.
 const POLLS_MAX: u32 = 1_000_000;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Assembly of a node: the only place where seams meet their implementations.
+//! Assembles a node: the only place where the traits are connected to their implementations.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -80,8 +80,8 @@ use crate::write::writer::{CommandWriter, batch_commands};
 
 /// Starts a node from its parts, on the current tokio runtime.
 ///
-/// Reads the whole log, so that no payload named there can be reclaimed, and checks that the parts belong together and
-/// to this identity. If log and catalog lack the group, the node creates the group with the genesis membership. So
+/// Reads the whole log, so that no payload that it refers to is reclaimed, and checks that the parts belong together
+/// and to this identity. If log and catalog lack the group, the node creates the group with the genesis membership. So
 /// format data directories once, and refuse to start from missing ones, before you call this function.
 ///
 /// # Errors
@@ -187,7 +187,7 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
     }
 }
 
-/// The limits of the data plane, in which no put outlasts its request.
+/// The data plane's limits, set so that no put outlasts its request.
 fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::ExchangeConfig {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
     let mut exchange = config
@@ -297,7 +297,7 @@ impl TaskDependencies {
         Ok((driver, data_plane))
     }
 
-    /// Starts the tasks, and returns the handle for clients and owner.
+    /// Starts the tasks, and returns the node's handle.
     fn start_tasks(
         self,
         driver: NodeDriver,
@@ -346,7 +346,7 @@ impl TaskDependencies {
         let leases = Arc::new(ImportLeases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
         let batch_limits = write_batch::limits(&limits);
-        // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
+        // This task isn't aborted at shutdown: it exits with the writer, after responding to the waiting commands.
         let batches =
             batch_commands(commands, Arc::clone(&proposer), batch_limits, peer_round_trip, writer.closing.clone());
         runtime::spawn(tasks.watch.endless("batches", batches));
@@ -549,7 +549,7 @@ const BULK_TASKS: usize = 16;
 /// Reports of applied entries and their inlined blocks that enter the loop together.
 const APPLIED_INPUTS_MAX: usize = 128;
 
-/// Reads queued for the next read-index round; further reads wait for a place.
+/// The maximum number of reads queued for the next read index round. Further reads wait until the queue has capacity.
 const READ_REQUESTERS_MAX: usize = 4_096;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A node seen from outside, for people and metrics.
+//! A node's status, for operators and metrics.
 
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
@@ -16,7 +16,7 @@ pub struct Status {
     pub driver: DriverStatus,
     /// The catalog: last applied entry, number of visible blocks.
     pub catalog: CatalogState,
-    /// The data plane: queues, leases and fetches, with their bounds.
+    /// The data plane: queues, leases and fetches, with their limits.
     pub exchange: blockraft_node_core::payloads::ExchangeStatus,
     /// The network: connected peers, data in flight.
     pub peers: Vec<PeerStatus>,

@@ -1,6 +1,6 @@
-//! The node's end of the IPFS network: the seam [`Swarm`], and pins that fetch their blocks.
+//! The node's side of the IPFS network: the trait [`Swarm`], and pins that fetch their blocks.
 //!
-//! The crate `blockraft-swarm` implements the seam with libp2p. Without a swarm, a node fetches and shares nothing.
+//! The crate `blockraft-swarm` implements the trait with libp2p. Without a swarm, a node fetches and shares nothing.
 //!
 //! A fetching pin has a job, which names the node that runs it. Jobs, origins and status reports are stored as references,
 //! so they need no log command of their own, and every member reports the same state. If the job's node falls silent,

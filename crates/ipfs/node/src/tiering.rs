@@ -1,4 +1,5 @@
-//! The node's use of a bucket. `blockraft-cold` decides; these files connect it with the node's parts.
+//! Tiered storage on a node. The `tiering` module of `blockraft-node-core` makes the decisions; these modules connect
+//! it to the node's parts.
 
 pub(crate) mod admin;
 pub(crate) mod bucket;

@@ -50,11 +50,11 @@ pub struct Token {
     hash: [u8; 32],
     /// The permissions.
     pub scope: TokenScope,
-    /// The limit for the bytes stored with the token in all, if any.
+    /// The limit on the total bytes stored with the token, if any.
     pub quota: Option<u64>,
-    /// The end of the token in seconds since 1970, if any.
+    /// When the token expires, in seconds since 1970, if ever.
     pub end: Option<u64>,
-    /// Follows the record of earlier releases, which therefore refuse the token.
+    /// The owner. It is encoded after the fields that earlier releases know, so those releases refuse the token.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     owner: Option<Owner>,
 }
@@ -62,7 +62,7 @@ pub struct Token {
 /// The number of bytes stored with a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenUsage {
-    /// The beginning of the token's hash. A later token of the same name starts at 0.
+    /// A prefix of the token's hash, so that a later token with the same name starts at 0.
     of: [u8; 8],
     /// The bytes.
     pub bytes: u64,
@@ -106,7 +106,8 @@ impl fmt::Display for TokenName {
 }
 
 impl Token {
-    /// Makes a token and its text, to be shown once. `secret` has to come from a source of randomness for keys.
+    /// Makes a token and its text, to be shown once. `secret` has to come from a cryptographically secure random
+    /// source.
     #[must_use]
     pub fn issue(
         name: &TokenName,
@@ -147,7 +148,7 @@ impl Token {
         self.hash.ct_eq(&hash(secret)).into()
     }
 
-    /// Whether the token has ended at `now`, in seconds since 1970.
+    /// Whether the token has expired at `now`, in seconds since 1970.
     #[must_use]
     pub fn has_ended(&self, now: u64) -> bool {
         self.end.is_some_and(|end| end <= now)
@@ -170,7 +171,7 @@ impl Token {
             .or_else(|_| target.record::<(Self, Option<Owner>)>().map(|(token, owner)| Self { owner, ..token }))
     }
 
-    /// `bytes` stored with this token.
+    /// A usage record that says that `bytes` were stored with this token.
     #[must_use]
     pub fn usage(&self, bytes: u64) -> TokenUsage {
         let mut of = [0; 8];
@@ -210,14 +211,14 @@ impl TokenUsage {
     }
 }
 
-/// Takes the text of a token apart: name and secret.
+/// Splits the text of a token into its name and secret.
 #[must_use]
 pub fn parse(text: &str) -> Option<(TokenName, &str)> {
     let (name, secret) = text.strip_prefix(TEXT_PREFIX)?.split_once('_')?;
     Some((name.parse().ok()?, secret))
 }
 
-/// Whether the text has the form of an owner's token. The form outlasts the removal of the token.
+/// Whether the text has the format of an owner's token. This can be determined even after the token was removed.
 #[must_use]
 pub fn is_owned(text: &str) -> bool {
     parse(text).is_some_and(|(_, secret)| secret.starts_with(OWNED))

@@ -44,14 +44,14 @@ use crate::task_handle::TaskHandle;
 #[derive(Debug)]
 pub struct Upload {
     pins: PinSet,
-    /// `None` without an owner and a quota, and after the end.
+    /// `None` if there is neither an owner nor a quota, and once the upload has ended.
     account: Option<Arc<QuotaAccount>>,
     kind: UploadKind,
     first: Mutex<FirstBlockState>,
     keeping: OnceCell<PinningImport<PinSet>>,
 }
 
-/// What keeps the blocks of an upload after its end.
+/// What protects the blocks of an upload from GC after the upload ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UploadKind {
     /// Pins, which cover all blocks.
@@ -80,7 +80,7 @@ impl Upload {
             UploadKind::Unpinned if owner.is_some() => FirstBlockState::Awaited,
             UploadKind::Unpinned | UploadKind::PartlyPinned => FirstBlockState::PassedOn,
         };
-        // An owner's account follows the charges of one upload.
+        // Each upload gets its own owner account, because such an account tracks the charges of a single upload.
         let account = owner.map(|owner| QuotaAccount::of_owner(&pins.node, owner)).or(account);
         Self { pins, account, kind, first: Mutex::new(first), keeping: OnceCell::new() }
     }
@@ -106,7 +106,7 @@ impl Upload {
     /// The outer error if blocks weren't stored, and the inner one if a pin failed.
     pub async fn pin(&self, roots: Vec<Cid>, options: &PinOptions) -> Result<Result<(), PinError>, AccessError> {
         if let Some(block) = self.take_held() {
-            // A quota needs the outcome of an ordinary put.
+            // The fast path doesn't apply with a quota, which needs the outcome of an ordinary put.
             if let ([root], None) = (roots.as_slice(), &self.account)
                 && self.pins.try_put_leaf(block.clone(), root, options).await.map_err(not_put)?
             {
@@ -140,7 +140,7 @@ impl Upload {
     }
 
     async fn acknowledge(&self) -> Result<(), AccessError> {
-        // No part of one block can be left behind, so it needs no import. Without one, its charge is final.
+        // A single block can't be left partly uploaded, so it needs no import. Without an import, its charge is final.
         if let Some(block) = self.take_held() {
             self.put(vec![block]).await?;
         }

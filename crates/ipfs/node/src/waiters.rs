@@ -1,11 +1,11 @@
-//! Callers whose answers arrive through another task.
+//! Callers whose responses arrive through another task.
 
 use blockraft_blocks::Multihash;
 use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
 use blockraft_peers::PendingRequests;
 
-/// The open puts and repairs. Every entry belongs to a waiting caller, and goes with the caller.
+/// The open puts and repairs. Every entry belongs to a waiting caller, and is removed when that caller stops waiting.
 #[derive(Debug, Default)]
 pub(crate) struct PayloadWaiters {
     /// Puts whose bytes are on their way to a quorum.

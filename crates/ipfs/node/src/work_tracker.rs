@@ -32,7 +32,8 @@ impl WorkTracker {
         self.tokens.track_future(work)
     }
 
-    /// Waits until all tokens are dropped and `others` has ended, for [`DRAIN_TIMEOUT`] at most: a disk may never answer.
+    /// Waits until all tokens are dropped and `others` has ended, for [`DRAIN_TIMEOUT`] at most: a disk may never
+    /// respond.
     pub(crate) async fn end(&self, others: impl Future<Output = ()>) {
         let all_gone = async {
             others.await;

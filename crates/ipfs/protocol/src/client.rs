@@ -1,10 +1,10 @@
 //! The protocol of native clients: one [`Request`] frame, one [`Response`] frame.
 //!
-//! Blocks are named by multihash: the codec of a CID is the client's matter, and identity CIDs travel only as roots.
-//! The bytes of blocks travel raw, and the receiver hashes them. Until then, a block is an [`UnverifiedBlock`].
+//! Blocks are named by multihash: the codec of a CID is up to the client, and identity CIDs travel only as roots. The
+//! bytes of blocks travel raw, and the receiver hashes them. Until then, a block is an [`UnverifiedBlock`].
 //!
-//! Every answer carries the position at which it is true, and every request the highest position that the client has
-//! seen. So a client that changes from node to node never reads back in time.
+//! Every response carries the position at which it is true, and every request the highest position that the client has
+//! seen. So a client that switches between nodes never reads older state than it has already seen.
 
 mod any_request;
 mod audit;

@@ -5,9 +5,7 @@
 //! stopping a member makes anything worse. [`ReadinessInputs::check`] says whether one node should receive requests. Front
 //! ends only display the results.
 //!
-//! # Dependencies
-//!
-//! Layer 3, built on the report format of `blockraft-protocol`. The crate does no I/O and reads no clock.
+//! The module does no I/O and reads no clock.
 //!
 //! # Example
 //!

@@ -4,10 +4,8 @@
 //!
 //! Each request and response is a [frame](blockraft_types::frames::frame): a versioned prelude, a postcard header and raw bodies.
 //!
-//! # Dependencies
-//!
-//! Layer 2, built on `blockraft-blocks` and on `blockraft-frames`, which has the messages between members. Neither codec
-//! knows its callers or the use of decoded values.
+//! The messages between members are in the `frames` module of `blockraft-types`. The `health` module has the rules for
+//! the cluster's health verdict.
 //!
 //! # Example
 //!

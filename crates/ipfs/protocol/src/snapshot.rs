@@ -6,8 +6,8 @@
 //!  3 u8 | length of the clients' tables u32 LE | these | a row as above | length of its bond u32 LE | bond | …
 //! ```
 //!
-//! Version 2 adds the sessions and imports of clients. Version 3 adds the bonds of rows: the links of a block, and the
-//! pins that hold the block. Clients' tables and bonds are opaque bytes here.
+//! Version 2 adds the sessions and imports of clients. Version 3 adds each row's block refs: the links of a block, and
+//! the pins that hold the block. The client tables and the block refs are opaque bytes here.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position, Term};
@@ -23,7 +23,7 @@ pub struct SnapshotRow {
     pub length: u32,
     /// The entry that made the block visible.
     pub created: Position,
-    /// The bytes of the bond, less than 4 GiB; empty for a block without a bond.
+    /// The encoded block refs, less than 4 GiB; empty for a block without any.
     pub block_refs: Bytes,
 }
 
@@ -50,7 +50,7 @@ pub enum DecodeRowsError {
     },
 }
 
-/// Writes rows behind the encoded tables of clients, which may be empty and have less than 4 GiB.
+/// Writes rows after the encoded client tables, which may be empty and must be smaller than 4 GiB.
 #[must_use]
 pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
     let block_refs_bytes: usize = rows.iter().map(|row| row.block_refs.len()).sum();
@@ -81,7 +81,7 @@ pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
 
 /// Reads rows, and the encoded tables of clients.
 ///
-/// Memory use is in proportion to `bytes`, and bonds are slices of `bytes`.
+/// Memory use is in proportion to `bytes`, and the block refs are slices of `bytes`.
 ///
 /// # Errors
 /// The bytes are not exactly rows in a supported version.
@@ -134,17 +134,18 @@ fn take<const N: usize>(rest: &mut Bytes) -> Option<[u8; N]> {
     Some(taken)
 }
 
-/// Rows alone.
+/// The format version with rows only.
 const VERSION: u8 = 1;
-/// Rows behind the tables of clients.
+/// The format version with the client tables, followed by rows.
 const CLIENTS_VERSION: u8 = 2;
-/// Rows with bonds, behind the tables of clients, if any.
+/// The format version with the client tables, if any, followed by rows with block refs.
 const BLOCK_REFS_VERSION: u8 = 3;
 
 /// How many bytes encode a length.
 const LENGTH_BYTES: usize = 4;
 
-/// The length and the bytes of the longest multihash, a length, a term and an index.
+/// The maximum size of a row: the multihash's length byte, the longest multihash, the block length, a term and an
+/// index.
 const ROW_BYTES_MAX: usize = 1 + 66 + 4 + 8 + 8;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! The pledge of a leader that could not commit: not to campaign until its uncommitted tail is settled.
+//! A leader that could not commit abstains from campaigning until its uncommitted tail is committed or replaced.
 //!
 //! Otherwise a member whose payloads no other member can fetch would win again and again with the longest log. The
-//! pledge ends when the tail commits, when another leader replaces the tail, or after a while without a leader: then
-//! any leader is better than none.
+//! abstention ends when the tail commits, when another leader replaces the tail, or after a while without a leader:
+//! then any leader is better than none.
 
 use blockraft_types::{LogIndex, Position};
 
@@ -10,9 +10,9 @@ use crate::log_view::LogView;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Abstention {
-    /// The end of the log when the pledge was made.
+    /// The end of the log when the abstention began.
     tail: Position,
-    /// Ticks without a leader after which the pledge is void.
+    /// The remaining ticks without a leader until the abstention expires.
     leaderless_ticks_left: u32,
     leaderless_ticks: u32,
 }
@@ -31,7 +31,7 @@ impl Abstention {
         self.leaderless_ticks_left = self.leaderless_ticks;
     }
 
-    /// A tick passed without a leader. Says whether the pledge is void now.
+    /// Counts a tick without a leader. Returns whether the abstention has expired.
     pub(crate) const fn tick(&mut self) -> bool {
         self.leaderless_ticks_left = self.leaderless_ticks_left.saturating_sub(1);
         self.leaderless_ticks_left == 0

@@ -1,15 +1,15 @@
 //! Events that never happen among honest, healthy members.
 //!
-//! Alarms are values: the core continues, and an operator must look.
+//! Alarms are returned as values: the core continues, and an operator must investigate.
 
 use blockraft_types::{ChainDigest, LogIndex, NodeId, Position, Term};
 
-/// An event that a healthy cluster never shows.
+/// An event that never occurs in a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Alarm {
     /// Two logs have an entry at the same position with different digests: one log is damaged or foreign. No entry was
-    /// acknowledged. Re-hash the own entry to find out which log.
+    /// acknowledged. Hash the local entry again to find out which log is wrong.
     ChainMismatch {
         /// The leader that sent the other digest.
         from: NodeId,
@@ -24,15 +24,15 @@ pub enum Alarm {
     CommittedConflict {
         /// The leader.
         from: NodeId,
-        /// The place.
+        /// The index of the conflicting entries.
         index: LogIndex,
         /// The term of the committed entry.
         ours: Term,
         /// The term of the entry sent.
         theirs: Term,
     },
-    /// An append that no leader makes: a gap, a falling term, a term above the leader's, a broken chain, or a body in
-    /// an entry other than a command.
+    /// An append that no correct leader sends: a gap, a decreasing term, a term above the leader's, a broken chain, or
+    /// a body in an entry other than a command.
     MalformedAppend {
         /// The sender.
         from: NodeId,
@@ -65,23 +65,24 @@ pub enum Alarm {
         /// The last entry of this log.
         last: LogIndex,
     },
-    /// A follower answers heartbeats and is behind, yet its match has not moved for the commit-stall time.
+    /// A follower responds to heartbeats and is behind, but its match index hasn't advanced for the commit stall
+    /// timeout.
     FollowerFrozen {
         /// The follower.
         peer: NodeId,
         /// The last entry known to match.
         match_index: LogIndex,
     },
-    /// The commit index of a leader stands still although heartbeats are answered. The leader steps down if the other
-    /// members could elect a successor without its vote.
+    /// A leader's commit index isn't advancing, although followers respond to heartbeats. The leader steps down if the
+    /// other members could elect a successor without its vote.
     CommitStalled {
-        /// Where the commit index stands.
+        /// The stalled commit index.
         commit_index: LogIndex,
         /// The last entry of the log.
         last_index: LogIndex,
     },
-    /// The driver broke a duty: it reported more entries as applied or compacted than allowed, or a receipt that was
-    /// never issued.
+    /// The driver violated a caller requirement: it reported more entries as applied or compacted than allowed, or a
+    /// receipt that was never issued.
     DriverOverreached {
         /// The reported index, or the number of the receipt.
         claimed: LogIndex,
@@ -90,22 +91,22 @@ pub enum Alarm {
     },
 }
 
-/// The conclusion from an [`Alarm`].
+/// The kind of damage that an [`Alarm`] proves, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AlarmConclusion {
-    /// No damage: slow or silent members are enough for the alarm.
+    /// No damage is proved: slow or silent members can cause the alarm.
     Nothing,
     /// Some member's disk has lost acknowledged data.
     Loss,
-    /// Two histories where only one can exist, or a broken duty: damage that no checksum caught, or a mistake in some
-    /// program.
+    /// Two conflicting histories, or a violated caller requirement. The cause is damage that no checksum caught, or a
+    /// bug.
     Contradiction,
 }
 
 impl Alarm {
-    /// The conclusion from this alarm.
+    /// The kind of damage that this alarm proves, if any.
     ///
-    /// As long as every disk keeps its durable data, the only answer is [`AlarmConclusion::Nothing`].
+    /// As long as every disk keeps its durable data, the result is always [`AlarmConclusion::Nothing`].
     #[must_use]
     pub const fn proves(&self) -> AlarmConclusion {
         match self {

@@ -1,8 +1,8 @@
-//! The order to send a range of the log to a follower, and the checks that keep other entries out.
+//! A request to the driver to send a range of the log to a follower, and the checks that keep other entries out.
 //!
-//! The core holds neither bodies nor old heads, so the order names a range and all known facts about the range. Between
-//! the order and the reading, the log may have been truncated or compacted: [`AppendRange::fill`] refuses entries that
-//! don't match the range.
+//! The core holds neither bodies nor old heads, so the request names a range and everything known about it. The log may
+//! be truncated or compacted before the driver reads the entries, so [`AppendRange::fill`] refuses entries that don't
+//! match the range.
 
 use alloc::vec::Vec;
 
@@ -12,11 +12,11 @@ use thiserror::Error;
 
 use crate::log_point::LogPoint;
 
-/// An AppendEntries to be made: the entries after `prev` up to `last`, as many as fit.
+/// An AppendEntries for the driver to build: the entries after `prev` up to `last`, as many as fit.
 ///
 /// Read the entries from `prev.index + 1` on, and give the longest run whose bodies take at most `bytes_max` bytes (at
 /// least one entry if `last` lies after `prev`) to [`fill`](Self::fill). Send the message, and tell the core with
-/// [`Input::AppendSent`](crate::Input). If any step fails, send no message and hand in
+/// [`Input::AppendSent`](crate::Input). If any step fails, send no message and submit
 /// [`Input::Unreachable`](crate::Input).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AppendRange {
@@ -36,7 +36,7 @@ pub struct AppendRange {
     pub terms: Vec<Position>,
     /// The newest point inside the range whose digest the core holds.
     pub known: Option<LogPoint>,
-    /// Bytes of bodies in this message; a single larger entry goes alone.
+    /// The maximum bytes of bodies in this message. A single larger entry is sent alone.
     pub bytes_max: u64,
     /// The leader's commit index.
     pub leader_commit: LogIndex,
@@ -65,13 +65,13 @@ pub enum FillError {
     /// More entries were given than the range has.
     #[error("entry {index} lies beyond the range")]
     Beyond {
-        /// The first entry too many.
+        /// The index of the first excess entry.
         index: LogIndex,
     },
-    /// An entry doesn't fit its place: another term, a gap, or a reordering.
+    /// An entry doesn't have the expected position: a different term, a gap, or a reordering.
     #[error("expected the entry {expected}, found {found}")]
     OtherEntry {
-        /// The position in the range.
+        /// The position that the range expects.
         expected: Position,
         /// The position of the given entry.
         found: Position,

@@ -1,4 +1,4 @@
-//! Buffers that the caller has given back, and their bounds.
+//! Reuses buffers that the caller has given back, within limits.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -51,7 +51,7 @@ impl fmt::Debug for TermBufferPool {
     }
 }
 
-/// Replaces the content of the caller's buffer by the core's items, and leaves `own` empty.
+/// Replaces the content of the caller's buffer with the core's items, and leaves `own` empty.
 #[inline]
 pub(crate) fn exchange<T>(own: &mut Vec<T>, callers: &mut Vec<T>) {
     empty(callers);

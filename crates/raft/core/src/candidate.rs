@@ -1,4 +1,4 @@
-//! The role that asks for votes: first for pre-votes, then for real votes.
+//! The candidate role, which asks for votes: first for pre-votes, then for real votes.
 
 use alloc::collections::BTreeMap;
 
@@ -13,16 +13,16 @@ use crate::transition::Transition;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Candidate {
     ballot: Ballot,
-    /// The requested term: the present term in a vote, the next term in a pre-vote.
+    /// The requested term: the current term in a vote, the next term in a pre-vote.
     term: Term,
     campaign: CampaignId,
-    /// The first answer of every voter. The candidate's own vote is added once durable.
+    /// The first response of every voter. The candidate's own vote is added once durable.
     verdicts: BTreeMap<NodeId, VoteVerdict>,
 }
 
 impl Candidate {
-    /// Asks whether a vote in the next term could be won (thesis 9.6). Changes neither term nor vote, so its own yes
-    /// needs no disk.
+    /// Asks whether a vote in the next term could be won (thesis 9.6). Changes neither term nor vote, so the member's
+    /// own pre-vote needs no disk write.
     pub(crate) fn begin_pre_vote(member: &mut Member, term: Term) -> Self {
         assert!(member.term() < term, "a pre-vote must be for a future term");
         let mut candidate = Self::begin(member, Ballot::PreVote, term, CampaignReason::Timeout);
@@ -57,7 +57,8 @@ impl Candidate {
     }
 
     pub(crate) fn tick(&mut self, member: &mut Member) -> Transition {
-        // The requests leave once the own vote is durable: no answer can be late before.
+        // Vote requests are sent only once the candidate's own vote is durable, so no response can be overdue before
+        // then.
         if !self.verdicts.contains_key(&member.id) || member.clock.tick() == TickOutcome::Lasts {
             return Transition::Stay;
         }
@@ -65,11 +66,12 @@ impl Candidate {
         if member.may_campaign() { Transition::PreCampaign } else { Transition::Follow { leader: None } }
     }
 
-    /// An answer to a campaign. Only answers to the present campaign count.
+    /// Handles a response to a vote request. Only responses to the current campaign count.
     pub(crate) fn on_response(&mut self, member: &mut Member, from: NodeId, reply: RequestVoteReply) -> Transition {
         let this_campaign = reply.ballot == self.ballot && reply.campaign == self.campaign;
         let granted_other_term = reply.verdict == VoteVerdict::Granted && reply.term != self.term;
-        // The requests leave with the own vote: an earlier reply answers no request.
+        // Vote requests are sent only once the candidate's own vote is durable, so an earlier reply can't be a response
+        // to one.
         let unasked = !self.verdicts.contains_key(&member.id);
         if !this_campaign || unasked || granted_other_term || !member.membership().is_voter(from) {
             return Transition::Stay;

@@ -1,4 +1,4 @@
-//! The checked settings of a member: times in ticks, and limits on all that could grow.
+//! The checked settings of a member: times in ticks, and limits on everything that could grow.
 //!
 //! A [`Config`] exists only if its settings fit together. No setting depends on a runtime or on a unit of real time.
 
@@ -12,30 +12,30 @@ use thiserror::Error;
 pub struct Options {
     /// Ticks between two heartbeats of a leader. Default 5 (50 ms).
     pub heartbeat_ticks: u32,
-    /// The shortest election timeout; also how long a member that heard a leader refuses to vote. Default 15 (150 ms).
-    /// Where members or disks are measured to be slower, a member takes longer timeouts by itself.
+    /// The shortest election timeout; also how long a member that has heard from a leader refuses to vote. Default 15
+    /// (150 ms). Where members or disks are measured to be slower, a member lengthens its timeouts automatically.
     pub election_ticks_min: u32,
-    /// The longest election timeout; also how long a leader continues without hearing a majority (check-quorum), and
-    /// how long a leader waits for the target of a transfer. Default 30 (300 ms).
+    /// The longest election timeout; also how long a leader continues without hearing from a majority (check-quorum),
+    /// and how long a leader waits for the target of a transfer. Default 30 (300 ms).
     pub election_ticks_max: u32,
-    /// The least time that a leader may fail to commit, although heartbeats are answered, before stepping down. Default
-    /// 300 (3 s).
+    /// The minimum time for which a leader may fail to commit, although followers respond to heartbeats, before it
+    /// steps down. Default 300 (3 s).
     pub commit_stall_ticks: u32,
-    /// Entries in one append. Default 100.
+    /// The maximum number of entries in one append. Default 100.
     pub append_entries_max: u64,
-    /// Bytes of bodies in one append; a single larger entry goes alone. Default 1 MiB.
+    /// The maximum bytes of bodies in one append; a single larger entry is sent alone. Default 1 MiB.
     pub append_bytes_max: u64,
-    /// Unacknowledged appends per follower. Default 64.
+    /// The maximum number of unacknowledged appends per follower. Default 64.
     pub inflight_messages_max: usize,
-    /// Unacknowledged bytes of bodies per follower, overshot by at most one entry. Default 8 MiB.
+    /// The maximum unacknowledged bytes of bodies per follower, overshot by at most one entry. Default 8 MiB.
     pub inflight_bytes_max: u64,
     /// Bytes of uncommitted bodies at which a leader refuses proposals. Default 64 MiB.
     pub uncommitted_bytes_max: u64,
     /// Uncommitted entries at which a leader refuses proposals and a follower drops appends. Default 65,536.
     pub uncommitted_entries_max: u64,
-    /// Reads waiting for confirmation. Default 65,536.
+    /// The maximum number of reads waiting for confirmation. Default 65,536.
     pub reads_pending_max: usize,
-    /// Persist batches on their way to the disk; later changes wait and join one batch. Default 64.
+    /// The maximum number of persist batches in flight; later changes wait and are merged into one batch. Default 64.
     pub persists_inflight_max: usize,
 }
 
@@ -49,7 +49,8 @@ pub struct Config {
 /// The basis of the election timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum TimeoutBasis {
-    /// The measured time that members need to answer and disks to persist a vote, where longer than configured.
+    /// The configured range, lengthened if members are measured to respond more slowly, or disks to persist a vote more
+    /// slowly.
     #[default]
     Measured,
     /// The configured range alone: for model checkers, which have no measurable time.
@@ -66,7 +67,7 @@ pub enum ConfigError {
         /// The name of the field.
         setting: &'static str,
     },
-    /// Followers would campaign against a living leader.
+    /// Followers would start elections while the leader is healthy.
     #[error(
         "the shortest election timeout of {election_ticks_min} ticks must exceed two heartbeats of {heartbeat_ticks}"
     )]
@@ -81,13 +82,13 @@ pub enum ConfigError {
     ElectionRangeEmpty {
         /// The shortest election timeout.
         min: u32,
-        /// The longest.
+        /// The longest election timeout.
         max: u32,
     },
     /// A stall would be declared before an election could be over.
     #[error("a commit stall of {commit_stall_ticks} ticks must exceed two election timeouts of {election_ticks_max}")]
     StallTooShort {
-        /// The configured patience with a commit index that stands still.
+        /// The configured timeout for a stalled commit index.
         commit_stall_ticks: u32,
         /// The longest election timeout.
         election_ticks_max: u32,
@@ -162,7 +163,7 @@ impl Config {
         self
     }
 
-    /// The longest measured time: a longer delay counts as no more.
+    /// The limit for measured times: a longer delay counts as this many ticks.
     pub(crate) fn measured_ticks_max(&self) -> u32 {
         match self.timeouts {
             TimeoutBasis::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
@@ -171,7 +172,7 @@ impl Config {
     }
 }
 
-/// The longest measured time, in election timeouts.
+/// The limit for measured times, in election timeouts.
 const MEASURED_TIMEOUTS_MAX: u32 = 5;
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! A recently measured duration, in ticks.
+//! An estimate of a duration, in ticks, from recent samples.
 
-/// A slower sample counts at once; a faster sample takes an eighth off, and so does time without samples. So a wait of
-/// the measured length is rarely too short, and a single hiccup is forgotten.
+/// An estimate that jumps up to a slower sample, and decays by an eighth with a faster sample or as time passes without
+/// samples. So a wait of the estimated length is rarely too short, and a single outlier is eventually forgotten.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DecayingEstimate {
     ticks: u32,
@@ -17,7 +17,7 @@ impl DecayingEstimate {
         self.ticks = self.ticks.max(ticks);
     }
 
-    /// Takes a slower sample, and ignores a faster one: the owner lets the measure fade with time.
+    /// Raises the estimate to a slower sample, and ignores a faster one. The owner decays the estimate over time.
     pub(crate) fn raise(&mut self, ticks: u32) {
         self.ticks = self.ticks.max(ticks);
     }
@@ -26,7 +26,7 @@ impl DecayingEstimate {
         self.ticks -= self.ticks.div_ceil(FADING);
     }
 
-    /// One and a half times the measure: a longer duration is late.
+    /// One and a half times the estimate. Anything that takes longer counts as late.
     pub(crate) const fn timeout(self) -> u32 {
         self.ticks.saturating_add(self.ticks / 2)
     }

@@ -1,8 +1,8 @@
-//! The durable entries, the batches on their way to the disk, and the content of the next batch.
+//! Tracks which entries are durable, which batches are being written, and what the next batch contains.
 //!
 //! A leader counts its own disk like the disks of the followers, and sends entries while writing (thesis 10.2.1).
 //! Batches are numbered and become durable in that order. A receipt proves only entries that are still in the log: a
-//! truncation takes the dropped entries out of every batch under way, so that a late receipt never vouches for the
+//! truncation takes the dropped entries out of every batch in flight, so that a late receipt never vouches for the
 //! replacements (the append ABA of etcd-io/raft).
 
 use alloc::collections::VecDeque;
@@ -24,27 +24,27 @@ pub(crate) struct Durability {
     confirmed: PersistNumber,
     /// Batches handed out and not confirmed, in order.
     under_way: VecDeque<InFlightWrite>,
-    /// The last entry of the present log that is durable.
+    /// The last durable entry of the current log.
     durable: LogIndex,
-    /// The last durable entry of the log that the present log replaced: durable still, in the old log or by the
+    /// The last durable entry of the log that a snapshot replaced. It is still durable, in the old log or in the
     /// snapshot.
     replaced: LogIndex,
-    /// The last entry of the present log that is durable or under way.
+    /// The last entry of the current log that is durable or being written.
     issued_last: LogIndex,
     /// The batch that carries the newest term and vote.
     hard_state_number: PersistNumber,
     next_reset: Option<LogPoint>,
     next_truncate_from: Option<LogIndex>,
-    /// Contiguous after `issued_last`.
+    /// The entries for the next batch, contiguous after `issued_last`.
     next_heads: Vec<EntryHead>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct InFlightWrite {
     number: PersistNumber,
-    /// The last entry of the present log that is durable once this batch is.
+    /// The last entry of the current log that is durable once this batch is.
     proves: LogIndex,
-    /// The same for a log that a snapshot has replaced since.
+    /// As `proves`, for a log that a snapshot has replaced since.
     replaced: LogIndex,
 }
 
@@ -84,7 +84,7 @@ impl Durability {
         self.group
     }
 
-    /// The last entry of the present log that is durable.
+    /// The last entry of the current log that is durable.
     pub(crate) const fn durable_index(&self) -> LogIndex {
         self.durable
     }
@@ -95,7 +95,7 @@ impl Durability {
         self.durable.max(self.replaced)
     }
 
-    /// The last entry of the present log that was handed out to be persisted, and so is known to the driver.
+    /// The last entry of the current log that was handed out to be persisted, and so is known to the driver.
     pub(crate) const fn issued_last(&self) -> LogIndex {
         self.issued_last
     }
@@ -110,7 +110,7 @@ impl Durability {
         self.next_heads.len() as u64
     }
 
-    /// Whether no batch is under way or waiting.
+    /// Whether no batch is in flight or waiting.
     pub(crate) fn is_idle(&self) -> bool {
         self.under_way.is_empty() && !self.has_next()
     }
@@ -151,7 +151,8 @@ impl Durability {
         assert!(self.next_heads.last().is_none_or(|head| head.position.index == last), "a batch has no gaps");
     }
 
-    /// The entry at `index` and all later entries are dropped: the next batch tells the disk, if the disk knows them.
+    /// Drops the entry at `index` and all later entries. The next batch truncates the log on disk, if any of them was
+    /// handed out to be persisted.
     pub(crate) fn truncate_from(&mut self, index: LogIndex) {
         self.next_heads.retain(|head| head.position.index < index);
         if index <= self.issued_last {
@@ -164,7 +165,7 @@ impl Durability {
         }
     }
 
-    /// The log begins anew after `point`: the next batch tells the disk. Of the old log, only the entries up to
+    /// Restarts the log after `point`; the next batch resets the log on disk. Of the old log, only the entries up to
     /// `committed` are known to match the snapshot, so no later entry counts as durable before the snapshot does.
     pub(crate) fn reset(&mut self, point: LogPoint, committed: LogIndex) {
         self.next_heads.clear();
@@ -193,7 +194,7 @@ impl Durability {
         Some(carrier.map_or(self.next_number(), |batch| batch.number))
     }
 
-    /// Hands out the next batch, unless no change waits or too many batches are under way.
+    /// Hands out the next batch, unless no change waits or too many batches are in flight.
     pub(crate) fn take_next(&mut self) -> Option<NextBatch> {
         if !self.has_next() || self.under_way.len() >= self.config.options().persists_inflight_max {
             return None;
@@ -212,7 +213,7 @@ impl Durability {
         })
     }
 
-    /// All batches up to the receipt's are durable. A repeated receipt has no effect.
+    /// Records that all batches up to the receipt's are durable. A repeated receipt has no effect.
     pub(crate) fn confirm(&mut self, receipt: PersistReceipt) -> Result<(), UnexpectedReceipt> {
         if receipt.group() != self.group || self.issued < receipt.number() {
             return Err(UnexpectedReceipt);

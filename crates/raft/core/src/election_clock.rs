@@ -1,7 +1,8 @@
-//! The ticks since a leader was heard, against a timeout drawn anew for each campaign.
+//! The election timer: counts the ticks since the last contact with a leader, against a random timeout drawn for each
+//! campaign.
 //!
-//! The deadline is measured from a fixed origin, the last sign of a leader, and carries a seeded jitter, so that
-//! members don't fall into step.
+//! The deadline is measured from a fixed origin, the last sign of a leader, and has a seeded jitter, so that members
+//! don't time out together.
 
 use crate::config::Options;
 use crate::rng::SeededRng;
@@ -11,7 +12,7 @@ pub(crate) struct ElectionClock {
     /// Ticks since the origin; never beyond `timeout`.
     elapsed: u32,
     timeout: u32,
-    /// The timeouts in force: as configured, or longer.
+    /// The range of timeouts in effect: as configured, or longer.
     min: u32,
     max: u32,
     configured: (u32, u32),
@@ -43,19 +44,19 @@ impl ElectionClock {
         if self.elapsed < self.timeout { TickOutcome::Lasts } else { TickOutcome::Over }
     }
 
-    /// A leader was heard, or a vote given: the origin is now.
+    /// Restarts the timer, after hearing from a leader or granting a vote.
     pub(crate) const fn rewind(&mut self) {
         self.elapsed = 0;
     }
 
-    /// A new wait begins, with a new timeout.
+    /// Starts a new wait, with a new random timeout.
     pub(crate) fn redraw(&mut self) {
         self.elapsed = 0;
         self.timeout = self.rng.between(self.min, self.max);
     }
 
-    /// An election takes `ticks` here. Timeouts leave room for one election, and are so far apart that two members
-    /// rarely begin together.
+    /// Adapts the timeouts to an election that takes `ticks`. They allow time for one election, and their range is wide
+    /// enough that two members rarely campaign together.
     pub(crate) fn allow(&mut self, ticks: u32) {
         let (min, max) = self.timeouts(ticks);
         if (self.min, self.max) == (min, max) {
@@ -68,18 +69,18 @@ impl ElectionClock {
         }
     }
 
-    /// The timeouts where an election takes `ticks`.
+    /// The shortest and longest timeout if an election takes `ticks`.
     fn timeouts(&self, ticks: u32) -> (u32, u32) {
         let min = self.configured.0.max(ticks.saturating_add(ticks / 2));
         (min, self.configured.1.max(min.saturating_add(ticks.saturating_mul(2))))
     }
 
-    /// The longest timeout in force.
+    /// The longest timeout in effect.
     pub(crate) const fn longest(&self) -> u32 {
         self.max
     }
 
-    /// Whether the origin is less than the shortest election timeout ago (thesis 4.2.3).
+    /// Whether less than the shortest election timeout has passed since the timer was restarted (thesis 4.2.3).
     pub(crate) const fn within_minimum(&self) -> bool {
         self.elapsed < self.min
     }

@@ -1,5 +1,5 @@
-//! The measured duration of an election: the answer times of the members, and the time that the own disk needs to
-//! persist a vote.
+//! The measured duration of an election: the members' response times, and the time that the local disk needs to persist
+//! a vote.
 //!
 //! An election timeout shorter than an election elects no leader, however many campaigns follow. So the timeouts follow
 //! the measurements, with the configured timeouts as minimum.
@@ -16,15 +16,16 @@ use crate::quorum::VoterSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionTiming {
-    /// The upper limit of a sample, so that one pause doesn't count for ever. Zero turns measuring off.
+    /// The upper limit of a sample, so that one pause doesn't inflate the estimates for too long. Zero turns measuring
+    /// off.
     ticks_max: u32,
     writes: DecayingEstimate,
     /// The timed batch, and the ticks since it was handed out to the disk.
     write: Option<(PersistNumber, u32)>,
-    /// The latest campaigns, and the ticks since votes were requested: answers may come during a later campaign.
+    /// The latest campaigns, and the ticks since votes were requested: responses may arrive during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
     response_times: BTreeMap<NodeId, DecayingEstimate>,
-    /// Ticks since all measures faded.
+    /// Ticks since the estimates last decayed.
     unfaded_ticks: u32,
 }
 
@@ -33,8 +34,8 @@ impl ElectionTiming {
         Self { ticks_max: config.measured_ticks_max(), ..Self::default() }
     }
 
-    /// Counts a tick. Returns whether the measures faded: a follower measures little, and a slow member may be fast by
-    /// now.
+    /// Counts a tick. Returns whether the estimates decayed. They decay with time because a follower gets few samples,
+    /// and a slow member may have become fast.
     pub(crate) fn tick(&mut self) -> bool {
         let timed =
             self.write.iter_mut().map(|(_, ticks)| ticks).chain(self.campaigns.iter_mut().map(|(_, ticks)| ticks));
@@ -51,12 +52,12 @@ impl ElectionTiming {
         true
     }
 
-    /// Whether the measures faded with the last tick.
+    /// Whether the estimates decayed with the last tick.
     pub(crate) const fn has_just_faded(&self) -> bool {
         self.ticks_max > 0 && self.unfaded_ticks == 0
     }
 
-    /// How long `from` takes to answer. After a campaign, that includes the sync of its vote.
+    /// How long `from` takes to respond. After a campaign, that includes the sync of its vote.
     pub(crate) fn response_time_of(&self, from: NodeId) -> DecayingEstimate {
         self.response_times.get(&from).copied().unwrap_or_default()
     }
@@ -86,32 +87,32 @@ impl ElectionTiming {
         self.campaigns.push_back((campaign, 0));
     }
 
-    /// `from` answered a campaign, possibly an earlier one.
+    /// Records that `from` responded to a campaign, possibly an earlier one.
     pub(crate) fn voted(&mut self, from: NodeId, campaign: CampaignId) {
         if let Some(&(_, ticks)) = self.campaigns.iter().find(|(asked, _)| *asked == campaign) {
             self.on_response(from, ticks);
         }
     }
 
-    /// `from` took so long to answer.
+    /// Records that `from` took `ticks` to respond.
     pub(crate) fn on_response(&mut self, from: NodeId, ticks: u32) {
         if self.ticks_max > 0 {
             self.response_times.entry(from).or_default().observe(ticks.min(self.ticks_max));
         }
     }
 
-    /// Forgets the measures of former voters, and of members that didn't answer a campaign and may be down.
+    /// Forgets the estimates of former voters, and of members that didn't respond to a campaign and may be down.
     pub(crate) fn forget(&mut self, is_gone: impl Fn(NodeId) -> bool) {
         self.response_times.retain(|node, _| !is_gone(*node));
     }
 
-    /// A batch that takes longer is late: some batches take two syncs, others one.
+    /// The ticks after which a batch counts as late. This allows for some batches taking two syncs and others one.
     pub(crate) const fn late_write_ticks(&self) -> u32 {
         self.writes.ticks().saturating_mul(5) / 2
     }
 
-    /// The duration of an election in ticks: until a majority has answered, and at least as long as the own disk needs
-    /// for a vote.
+    /// The duration of an election in ticks: until a majority has responded, and at least as long as the local disk
+    /// needs for a vote.
     pub(crate) fn election_ticks(&self, own: NodeId, voter_set: VoterSet<'_>) -> u32 {
         // Where no member is slower than the disk, the majority doesn't matter.
         if self.response_times.values().all(|estimate| estimate.ticks() <= self.writes.ticks()) {
@@ -127,10 +128,10 @@ impl ElectionTiming {
     }
 }
 
-/// Longer than any answer takes.
+/// Longer than any response time.
 const UNKNOWN: u32 = u32::MAX;
 
-/// The number of campaigns whose answers are timed.
+/// The number of campaigns whose responses are timed.
 const CAMPAIGNS_MAX: usize = 8;
 
 #[cfg(test)]

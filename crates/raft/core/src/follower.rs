@@ -1,4 +1,4 @@
-//! The role that takes entries from a leader, learners included.
+//! The follower role, which accepts entries from a leader. Learners use it too.
 
 use blockraft_types::message::{
     AppendEntries, AppendEntriesReply, AppendVerdict, CampaignReason, ConflictHint, Heartbeat, HeartbeatReply,
@@ -16,26 +16,26 @@ use crate::transition::Transition;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {
     leader: Option<NodeId>,
-    /// The entry whose payload the gate waits for.
+    /// The entry that the caller holds back until its payload is durable.
     waiting_for: Option<LogIndex>,
-    /// The stream of the leader's last offer of a snapshot, which an installation answers.
+    /// The stream of the leader's last snapshot offer. The response after the installation names this stream.
     offered: Option<StreamEpoch>,
 }
 
-/// The treatment of an append's heads.
+/// How an append's entries merge into the log.
 enum AppendMerge {
     /// The log has all entries.
     Known,
-    /// The entries from `index` on are new and replace the present entries there. `before` is the digest of the
+    /// The entries from `index` on are new and replace the current entries there. `before` is the digest of the
     /// preceding entry.
     New { index: LogIndex, before: ChainDigest },
 }
 
-/// Why the heads of an append are not taken.
+/// Why an append's entries are rejected.
 enum AppendRefusal {
     /// The logs differ before the heads: the leader is told where to try next.
     Conflict(AppendVerdict),
-    /// The logs contradict each other where they must not: an alarm is raised, and the leader gets no answer.
+    /// The logs contradict each other where they must not: an alarm is raised, and the leader gets no response.
     Contradiction,
 }
 
@@ -52,7 +52,7 @@ impl Follower {
         self.waiting_for = index;
     }
 
-    /// Whether a leader was heard within the shortest election timeout: if so, candidates are refused.
+    /// Whether this member has heard from a leader within the shortest election timeout: if so, candidates are refused.
     pub(crate) const fn hears_leader(&self, member: &Member) -> bool {
         self.leader.is_some() && member.clock.within_minimum()
     }
@@ -72,7 +72,7 @@ impl Follower {
         Transition::Stay
     }
 
-    /// Accepts `from` as the leader of the present term, unless another leader is known.
+    /// Accepts `from` as the leader of the current term, unless another leader is known.
     pub(crate) fn recognises(&mut self, member: &mut Member, from: NodeId) -> bool {
         let known = *self.leader.get_or_insert(from);
         if known != from {
@@ -83,7 +83,7 @@ impl Follower {
         true
     }
 
-    /// AppendEntries of the present leader (Raft paper, figure 2).
+    /// Handles an AppendEntries from the current leader (Raft paper, figure 2).
     pub(crate) fn append(&mut self, member: &mut Member, from: NodeId, append: AppendEntries) {
         if !is_well_formed(&append) {
             return member.alarm(Alarm::MalformedAppend { from });
@@ -100,7 +100,8 @@ impl Follower {
         if let AppendMerge::New { index, before } = merge {
             let new = proven.since(index.previous());
             if member.options().uncommitted_entries_max.max(new) < member.durability.waiting_entries() + new {
-                // The disk is far behind: the leader will probe again. Any append fits when no entry waits.
+                // The disk is far behind, so drop the append; the leader will probe again. If no entry is waiting, an
+                // append of any size is accepted.
                 return;
             }
             if index <= member.log.last_index() {
@@ -119,7 +120,7 @@ impl Follower {
         member.send_when_durable(proven, from, Message::AppendEntriesReply(reply));
     }
 
-    /// Heartbeat of the present leader.
+    /// Handles a heartbeat from the current leader.
     pub(crate) fn heartbeat(&mut self, member: &mut Member, from: NodeId, heartbeat: Heartbeat) {
         let last = member.log.last_index();
         if last < heartbeat.commit {
@@ -136,8 +137,8 @@ impl Follower {
         member.send(from, Message::HeartbeatReply(reply));
     }
 
-    /// The leader can't send the entries that this log lacks. Unless the log has caught up meanwhile, a snapshot is
-    /// wanted.
+    /// Handles a snapshot offer: the leader can't send the entries that this log lacks. Requests the snapshot, unless
+    /// the log has caught up meanwhile.
     pub(crate) fn snapshot_offered(&mut self, member: &mut Member, from: NodeId, offer: InstallSnapshot) {
         self.offered = Some(offer.stream);
         let least = LogPoint { position: offer.least, chain: offer.least_chain };
@@ -156,8 +157,8 @@ impl Follower {
         member.send_when_durable(index, leader, Message::InstallSnapshotReply(reply));
     }
 
-    /// The leader hands over (thesis 3.10). A member that isn't caught up and flushed declines in silence: the leader
-    /// gives up after an election timeout.
+    /// Handles a leadership transfer to this member (thesis 3.10). A member that isn't caught up and flushed ignores
+    /// the request: the leader gives up after an election timeout.
     pub(crate) fn timeout_now(&self, member: &Member, from: NodeId, timeout_now: TimeoutNow) -> Transition {
         let last = member.log.last().position;
         let flushed = member.durability.durable_index() == last.index;

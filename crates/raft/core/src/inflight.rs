@@ -1,4 +1,4 @@
-//! The window of one follower: unacknowledged appends, counted in messages and in bytes.
+//! The in-flight window of one follower: unacknowledged appends, counted in messages and in bytes.
 
 use alloc::collections::VecDeque;
 

@@ -13,20 +13,20 @@ use crate::snapshot::Snapshot;
 /// Every value is allowed at any time; unsuitable inputs are dropped or refused.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Input {
-    /// One unit of time passed.
+    /// One unit of time has passed.
     Tick,
-    /// A message from the node `from`, as proved by the transport. Of an append, only the entries whose payloads are
-    /// durable here may be passed on.
+    /// A message from the node `from`, as authenticated by the transport. Of an append, only the entries whose payloads
+    /// are durable here may be passed on.
     Message {
         /// The sender.
         from: NodeId,
         /// The message.
         message: Message,
     },
-    /// Commands for the log: accepted whole or refused whole, and answered under `ticket` in the next
+    /// Commands for the log: accepted or refused as a whole. The result is reported under `ticket` in the next
     /// [`Ready`](crate::Ready).
     Propose {
-        /// The caller's name for the proposal.
+        /// The id that the caller chose for the proposal.
         ticket: ProposalTicket,
         /// The bodies of the entries to append, in order.
         bodies: Vec<BodyHead>,
@@ -35,19 +35,19 @@ pub enum Input {
     /// whether the change was begun. A change once begun is finished by this leader or a later one, and shows in
     /// [`Ready::membership`](crate::Ready::membership).
     ChangeMembership {
-        /// The caller's name for the change.
+        /// The id that the caller chose for the change.
         ticket: ChangeTicket,
         /// The change to make.
         change: MembershipChange,
     },
     /// Asks for an index that a linearizable read must have applied (thesis 6.4).
     Read {
-        /// The caller's name for the read.
+        /// The id that the caller chose for the read.
         ticket: ReadTicket,
     },
     /// Asks a leader to hand over to `to` (thesis 3.10). Ignored unless this member leads and `to` is another voter.
     TransferLeadership {
-        /// The voter that shall lead.
+        /// The voter that should become the leader.
         to: NodeId,
     },
     /// A persist batch, and every earlier batch, is durable.
@@ -61,7 +61,7 @@ pub enum Input {
     /// [`Status::compactable_through`](crate::Status::compactable_through).
     Compacted(LogPoint),
     /// A snapshot that this member was [offered](crate::Ready::snapshot_wanted) is complete and durable here. If the
-    /// log lacks the snapshot's last entry, the log begins anew after that entry: see
+    /// log lacks the snapshot's last entry, the log is reset to begin after that entry: see
     /// [`PersistBatch::reset`](crate::PersistBatch::reset). Otherwise the snapshot is useless and reported in
     /// [`Ready::snapshot_unneeded`](crate::Ready::snapshot_unneeded). If the snapshot's term is later, the member
     /// enters that term.
@@ -74,28 +74,28 @@ pub enum Input {
         /// The node that was not reached.
         peer: NodeId,
     },
-    /// The oldest persist batch has been under way for longer than
+    /// The oldest persist batch has been in flight for longer than
     /// [`storage_ticks_max`](crate::Raft::storage_ticks_max). A leader steps down, and the member doesn't campaign
     /// until a batch is durable again.
     StorageStalled,
-    /// The first entry of the current stream that the gate holds back because the payload isn't durable here, if any.
-    /// The leader is told and doesn't send the entry again. Forgotten when the leader or the term changes, as are the
-    /// entries that the gate holds.
+    /// The first entry of the current stream that the caller's gate holds back because its payload isn't durable here,
+    /// if any. The leader is told and doesn't send the entry again. Forgotten when the leader or the term changes, as
+    /// are the entries that the gate holds.
     PayloadWaiting {
         /// The first entry held back; `None` without any.
         index: Option<LogIndex>,
     },
 }
 
-/// A caller's name for a proposal, returned unread by the core.
+/// An id that the caller chooses for a proposal. The core only returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProposalTicket(pub u64);
 
-/// A caller's name for a change of members, returned unread by the core.
+/// An id that the caller chooses for a membership change. The core only returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ChangeTicket(pub u64);
 
-/// A caller's name for a read, returned unread by the core.
+/// An id that the caller chooses for a read. The core only returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReadTicket(pub u64);
 

@@ -1,4 +1,4 @@
-//! The role that orders the entries of a term and tracks the progress of the other members.
+//! The leader role, which appends the entries of a term and tracks the progress of the other members.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub(crate) struct Leader {
     /// The last round begun. Every round is a heartbeat to all members.
     round: ReadRound,
     heartbeat: HeartbeatRound,
-    /// The transfer of leadership under way.
+    /// The transfer of leadership in progress.
     transfer: Option<LeaderTransfer>,
     /// Among equal logs, this voter takes over when the leader is removed or demoted.
     pub(crate) preferred: Option<NodeId>,
@@ -54,9 +54,9 @@ pub(crate) struct Leader {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum HeartbeatRound {
-    /// In so many ticks.
+    /// The next round is due in this many ticks.
     In(u32),
-    /// With the next effects.
+    /// The next round begins when the effects are next taken.
     Due,
 }
 
@@ -95,7 +95,7 @@ impl Leader {
         }
     }
 
-    /// Leadership is over: waiting reads can't be confirmed any more.
+    /// Ends the leadership, and refuses the waiting reads, which can't be confirmed any more.
     pub(crate) fn end(self, member: &mut Member) {
         let refused = |ticket| RefusedRead { ticket, reason: ReadRefusal::NotLeader { leader: None } };
         member.outbox.refused_reads.extend(self.reads.abandon().map(refused));
@@ -103,7 +103,7 @@ impl Leader {
 
     pub(crate) fn tick(&mut self, member: &mut Member) -> Transition {
         self.tick_others(member);
-        // Thesis 6.2: a leader that a majority no longer answers steps down. The leader counts itself.
+        // Thesis 6.2: a leader steps down when a majority no longer responds. The leader counts itself.
         if !self.is_heard_by_quorum(member, member.membership()) {
             match self.revertible(member).filter(|before| self.is_heard_by_quorum(member, before)) {
                 Some(before) => self.append_membership(member, before),
@@ -118,7 +118,7 @@ impl Leader {
                 self.append_membership(member, before);
                 return Transition::Stay;
             }
-            // A returning voter has the same time again to catch up.
+            // Restart the count, so that a voter that returns gets the full timeout to catch up.
             self.commit_still_ticks = 0;
             let last = member.log.last().position;
             if self.members().any(|(peer, _)| member.membership().is_voter(*peer)) {
@@ -157,7 +157,8 @@ impl Leader {
         }
     }
 
-    /// Counts how long the commit index has stood still although heartbeats are answered, up to `timeout`.
+    /// Counts the ticks, up to `timeout`, for which the commit index hasn't advanced although followers respond to
+    /// heartbeats.
     fn count_still_ticks(&mut self, member: &Member, timeout: u32) {
         let commit_index = member.commit_index();
         let moved = self.commit_index_seen < commit_index || commit_index == member.log.last_index();
@@ -177,7 +178,8 @@ impl Leader {
         member.voter_set().agrees(|node| node != member.id && self.is_heard(node, timeout))
     }
 
-    /// Whether a majority of each half of `membership` was heard within an election timeout.
+    /// Whether this leader has heard from a majority of the voters of `membership` within an election timeout. A joint
+    /// configuration needs both majorities.
     fn is_heard_by_quorum(&self, member: &Member, membership: &Membership) -> bool {
         let timeout = member.election_ticks_max();
         let heard = |node| node == member.id || self.is_heard(node, timeout);
@@ -225,7 +227,7 @@ impl Leader {
         if too_many_bytes || too_many_entries { Err(ProposalRefusal::Full) } else { Ok(()) }
     }
 
-    /// Orders the messages that are due: heartbeats and read rounds, then the next range for each follower.
+    /// Queues the messages that are due: heartbeats and read rounds, then the next range for each follower.
     pub(crate) fn send_due(&mut self, member: &mut Member) {
         if self.heartbeat == HeartbeatRound::Due || (self.reads.want_round() && self.may_read(member)) {
             self.begin_round(member);
@@ -301,7 +303,7 @@ impl Leader {
     }
 
     pub(crate) fn on_heartbeat_response(&mut self, member: &mut Member, from: NodeId, reply: HeartbeatReply) {
-        // No valid answer names a round that this leader never began.
+        // A valid response never names a round that this leader hasn't begun.
         if self.round < reply.round {
             return;
         }
@@ -385,8 +387,8 @@ impl Leader {
         (are_quorum && self.may_read(member)).then(|| member.commit_index())
     }
 
-    /// Whether reads can be answered: until an entry of the own term is committed, a leader doesn't know the commit
-    /// index (Raft paper, section 8).
+    /// Whether reads can be served: until an entry of its own term is committed, a leader doesn't know the commit index
+    /// (Raft paper, section 8).
     fn may_read(&self, member: &Member) -> bool {
         self.first_index <= member.commit_index()
     }
@@ -413,9 +415,9 @@ impl Leader {
     }
 }
 
-/// Changes of members (Raft paper, section 6; thesis, chapter 4).
+/// Membership changes (Raft paper, section 6; thesis, chapter 4).
 impl Leader {
-    /// Begins a change of members, if the moment is right (Raft paper, section 6; thesis, chapter 4).
+    /// Begins a membership change, if one is allowed now (Raft paper, section 6; thesis, chapter 4).
     pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, request: ChangeRequest<'_>) {
         let outcome = self.plan_change(member, request).map(|planned| match planned {
             ChangePlan::AlreadySo => ChangeOutcome::AlreadySo,
@@ -435,7 +437,7 @@ impl Leader {
             return self.revertible(member).map(ChangePlan::Next).ok_or(ChangeRefusal::NothingToRevert);
         }
         // The bug of 2015 (raft-dev, "bug in single-server membership changes"): before an entry of its own term is
-        // committed, a leader can't rule out that another configuration is in force somewhere.
+        // committed, a leader can't rule out that another configuration is active on some member.
         if member.commit_index() < self.first_index {
             return Err(ChangeRefusal::TermNotSettled);
         }
@@ -453,7 +455,7 @@ impl Leader {
         Ok(planned)
     }
 
-    /// Appends a configuration, which is in force at once.
+    /// Appends a configuration, which takes effect immediately.
     fn append_membership(&mut self, member: &mut Member, membership: Membership) {
         member.append_own(EntryKind::Membership(Box::new(membership)), 0, BodyDigest::of(&[]));
         let last = member.log.last_index();
@@ -467,9 +469,9 @@ impl Leader {
         }
     }
 
-    /// Acts on the commit of a configuration. A joint configuration is left by whichever leader commits it; an entry of
-    /// the leader's own term must be committed as well, so that both majorities have spoken. A removed or demoted
-    /// leader hands over and steps down.
+    /// Continues a membership change once its configuration is committed. A joint configuration is left by whichever
+    /// leader commits it; an entry of the leader's own term must be committed as well, so that both majorities have
+    /// acknowledged it. A removed or demoted leader hands over and steps down.
     fn go_on_with_change(&mut self, member: &mut Member) -> Transition {
         if !member.membership_is_committed() || member.commit_index() < self.first_index {
             return Transition::Stay;
@@ -506,7 +508,7 @@ impl Leader {
     }
 }
 
-/// Handing over (thesis 3.10).
+/// Leadership transfer (thesis 3.10).
 impl Leader {
     /// Begins to hand over to `to`; from now on proposals are refused (thesis 3.10).
     pub(crate) fn transfer(&mut self, member: &mut Member, to: NodeId) {
@@ -518,7 +520,7 @@ impl Leader {
         self.finish_transfer(member);
     }
 
-    /// A target that doesn't campaign within an election timeout never will (thesis 3.10).
+    /// Aborts the transfer if the target hasn't campaigned within an election timeout (thesis 3.10).
     fn tick_transfer(&mut self, member: &mut Member) -> Transition {
         let Some(transfer) = &mut self.transfer else { return Transition::Stay };
         transfer.ticks += 1;
@@ -533,7 +535,8 @@ impl Leader {
     /// Tells the target to campaign, once the target holds the whole log.
     fn finish_transfer(&self, member: &mut Member) {
         let Some(LeaderTransfer { to, .. }) = self.transfer else { return };
-        // Nobody but this leader can give up an open change, without which the target may never win an election.
+        // Only this leader can revert its unfinished membership change, and until then the target may be unable to win
+        // an election.
         if self.revertible(member).is_some() {
             return;
         }
@@ -550,7 +553,7 @@ impl Leader {
     }
 }
 
-/// The leader seen from outside.
+/// Read-only views of the leader's state.
 impl Leader {
     pub(crate) fn transferring_to(&self) -> Option<NodeId> {
         self.transfer.map(|transfer| transfer.to)

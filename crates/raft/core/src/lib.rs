@@ -44,7 +44,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 1, built on `blockraft-types`. `blockraft-driver` runs it in production.
+//! This crate builds on `blockraft-types`. `blockraft-driver` runs it in production.
 //!
 //! # Example
 //!

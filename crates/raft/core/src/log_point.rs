@@ -12,7 +12,7 @@ pub struct LogPoint {
 }
 
 impl LogPoint {
-    /// The point before the first entry of a group that is born with `membership`.
+    /// The point before the first entry of a group that is bootstrapped with `membership`.
     #[must_use]
     pub fn genesis(cluster: ClusterId, group: GroupId, membership: &Membership) -> Self {
         Self { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, membership) }

@@ -11,7 +11,7 @@ use crate::log_point::LogPoint;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LogView {
-    /// The compacted end.
+    /// The point before the first entry, up to which the log is compacted.
     anchor: LogPoint,
     /// The last entry; the anchor if the log is empty. `anchor.index <= last.index`.
     last: LogPoint,

@@ -1,7 +1,7 @@
 //! The state that all roles share: term and vote, log, configuration, and outgoing messages.
 //!
-//! No role may break the rules of this file: a term never falls, a vote is forgotten only when the term grows, the
-//! commit index never falls, and no message that names a term leaves before that term is durable.
+//! No role may break the rules of this file: the term never decreases, a vote is forgotten only when the term grows,
+//! the commit index never decreases, and no message that names a term is sent before that term is durable.
 
 use alloc::vec::Vec;
 
@@ -46,20 +46,20 @@ pub(crate) struct Member {
     pub(crate) held_by_all: LogIndex,
     hard_state: HardState,
     commit_index: LogIndex,
-    /// At most `handed_out`.
+    /// The last entry that the state machine has applied; at most `handed_out`.
     applied_index: LogIndex,
     /// The last entry handed out to be applied; at most `commit_index`.
     handed_out: LogIndex,
-    /// The last entry for which appends of this term's leader have proved, since the start of this member, that the
-    /// logs are equal. After a lost write, a disk may hold other entries than the acknowledged ones: an index alone
-    /// proves no match.
+    /// The last entry up to which appends from this term's leader have proved, since this member started, that the logs
+    /// match. An index alone proves no match: after a lost write, a disk may hold other entries than the acknowledged
+    /// ones.
     pub(crate) proven: LogIndex,
     /// The last campaign begun.
     campaign: CampaignId,
     disk: DiskState,
 }
 
-/// Whether persist batches get through. A member with a stalled disk neither leads nor campaigns.
+/// Whether persist batches are completing. A member with a stalled disk neither leads nor campaigns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum DiskState {
     Moving,
@@ -75,7 +75,7 @@ pub(crate) enum InstallOutcome {
     Unneeded,
 }
 
-/// The remembered state of a member; see [`RestoredState`](crate::RestoredState).
+/// The state that a member restores at startup; see [`RestoredState`](crate::RestoredState).
 pub(crate) struct RestoredMemberState {
     pub(crate) hard_state: HardState,
     pub(crate) applied_index: LogIndex,
@@ -136,22 +136,22 @@ impl Member {
         self.applied_index
     }
 
-    /// The configuration in force: the newest in the log, committed or not.
+    /// The active configuration: the newest in the log, committed or not.
     pub(crate) fn membership(&self) -> &Membership {
         self.memberships.current()
     }
 
-    /// The entry with the configuration in force.
+    /// The entry with the active configuration.
     pub(crate) fn membership_index(&self) -> LogIndex {
         self.memberships.current_index()
     }
 
-    /// Whether the configuration in force is committed and can't be rolled back.
+    /// Whether the active configuration is committed and can't be rolled back.
     pub(crate) fn membership_is_committed(&self) -> bool {
         self.membership_index() <= self.commit_index
     }
 
-    /// The voters of the configuration in force, whatever role this member has.
+    /// The voters of the active configuration, whatever role this member has.
     pub(crate) fn voter_set(&self) -> VoterSet<'_> {
         VoterSet::new(self.membership())
     }
@@ -180,17 +180,17 @@ impl Member {
         }
     }
 
-    /// Whether measured times faded with this tick.
+    /// Whether the estimates of response and disk times decayed with this tick.
     pub(crate) const fn measures_faded(&self) -> bool {
         self.election_timing.has_just_faded()
     }
 
-    /// How long `node` takes to answer as a voter.
+    /// How long `node` takes to respond as a voter.
     pub(crate) fn response_time_of(&self, node: NodeId) -> DecayingEstimate {
         self.election_timing.response_time_of(node)
     }
 
-    /// The longest election timeout in force; a member silent for so long counts as lost.
+    /// The longest election timeout in effect. A member that is silent for this long counts as unreachable.
     pub(crate) const fn election_ticks_max(&self) -> u32 {
         self.clock.longest()
     }
@@ -200,18 +200,18 @@ impl Member {
         self.options().election_ticks_max.max(self.election_timing.late_write_ticks())
     }
 
-    /// How long a leader may fail to commit. An election has to fit in twice.
+    /// How long a leader may fail to commit: long enough for at least two elections.
     pub(crate) fn commit_stall_ticks(&self) -> u32 {
         self.options().commit_stall_ticks.max(self.election_ticks_max().saturating_mul(2).saturating_add(1))
     }
 
-    /// Votes were requested just now: the wait for answers begins.
+    /// Records that votes were just requested, and starts the wait for responses.
     pub(crate) fn asked_for_votes(&mut self) {
         self.clock.rewind();
         self.election_timing.asked(self.campaign);
     }
 
-    /// `from` answered a campaign, possibly an earlier one; the answer shows how long answers take.
+    /// Records the response time of `from`, which responded to a campaign, possibly an earlier one.
     pub(crate) fn on_vote_response(&mut self, from: NodeId, campaign: CampaignId) {
         if self.membership().is_voter(from) {
             self.election_timing.voted(from, campaign);
@@ -219,7 +219,7 @@ impl Member {
         }
     }
 
-    /// `from` took so long to answer a heartbeat.
+    /// Records that `from` took `ticks` to respond to a heartbeat.
     pub(crate) fn on_heartbeat_response(&mut self, from: NodeId, ticks: u32) {
         if self.membership().is_voter(from) {
             self.election_timing.on_response(from, ticks);
@@ -227,7 +227,7 @@ impl Member {
         }
     }
 
-    /// A campaign ended undecided, without answers from the `silent` members.
+    /// A campaign ended undecided, without responses from the `silent` members.
     pub(crate) fn campaign_failed(&mut self, silent: impl Fn(NodeId) -> bool) {
         self.election_timing.forget(silent);
         self.update_election_timing();
@@ -239,9 +239,9 @@ impl Member {
     }
 }
 
-/// Messages: a message that names a term never leaves before the term is durable.
+/// Messages: a message that names a term is never sent before the term is durable.
 impl Member {
-    /// Sends `message` as soon as the present term and vote are durable, which is nearly always now.
+    /// Sends `message` as soon as the current term and vote are durable, which they nearly always are already.
     pub(crate) fn send(&mut self, to: NodeId, message: Message) {
         match self.durability.hard_state_waits_for() {
             Some(number) => self.outbox.seal(self.durability.group(), number, self.durability.issued(), to, message),
@@ -249,7 +249,7 @@ impl Member {
         }
     }
 
-    /// Sends `message`, which vouches for the log up to `index`, once those entries and the present term are durable.
+    /// Sends `message`, which vouches for the log up to `index`, once those entries and the current term are durable.
     pub(crate) fn send_when_durable(&mut self, index: LogIndex, to: NodeId, message: Message) {
         assert!(index <= self.log.last_index(), "only entries in the log can be acknowledged");
         let entry = self.durability.entry_waits_for(index);
@@ -274,8 +274,8 @@ impl Member {
         self.durability.change_hard_state();
     }
 
-    /// Leaves the last term in which this member may have acknowledged entries that the log has lost. The error is the
-    /// loss that can't be made good, since no leader can be elected without this member.
+    /// Leaves the last term in which this member may have acknowledged entries that the log has lost. Fails with the
+    /// loss if recovery is impossible, because no leader can be elected without this member.
     pub(crate) fn begin_recovery(&mut self) -> Result<(), LostTail> {
         let Some(recovery) = self.recovery.filter(|recovery| recovery.is_in_its_term(self.term())) else {
             return Ok(());
@@ -307,20 +307,21 @@ impl Member {
         self.recovery.is_none()
     }
 
-    /// Begins another campaign; answers to earlier campaigns don't count.
+    /// Begins another campaign; responses to earlier campaigns don't count.
     pub(crate) const fn next_campaign(&mut self) -> CampaignId {
         self.campaign = CampaignId(self.campaign.0.wrapping_add(1));
         self.campaign
     }
 
-    /// Gives this member's vote in the present term to the member itself.
+    /// Votes for this member itself in the current term.
     pub(crate) fn vote_for_self(&mut self) {
         assert!(self.hard_state.voted_for.is_none(), "a campaign begins with a new term");
         self.hard_state.voted_for = Some(self.id);
         self.durability.change_hard_state();
     }
 
-    /// Answers a request for a vote in the present term, or a pre-vote in any (Raft paper, sections 5.2 and 5.4.1).
+    /// Responds to a vote request of the current term, or to a pre-vote request of any term (Raft paper, sections 5.2
+    /// and 5.4.1).
     pub(crate) fn respond_to_vote(&mut self, from: NodeId, request: RequestVote) -> VoteVerdict {
         let own_last = self.log.last().position;
         let up_to_date = own_last <= request.last;
@@ -350,7 +351,7 @@ impl Member {
         self.send(from, Message::RequestVoteReply(reply));
     }
 
-    /// A leader of the present term was heard.
+    /// Records contact with the leader of the current term.
     pub(crate) fn heard_leader(&mut self) {
         self.clock.rewind();
         self.abstention.take_if(|pledge| {
@@ -362,7 +363,7 @@ impl Member {
 
 /// The log (Raft paper, section 5.3).
 impl Member {
-    /// Appends an entry that this member creates as the leader of the present term.
+    /// Appends an entry that this member creates as the leader of the current term.
     pub(crate) fn append_own(&mut self, kind: EntryKind, body_bytes: u32, body_digest: BodyDigest) -> Position {
         let LogPoint { position: last, chain } = self.log.last();
         let position = Position { term: self.term(), index: last.index.next() };
@@ -370,7 +371,7 @@ impl Member {
         position
     }
 
-    /// Appends commands that this member creates as the leader of the present term.
+    /// Appends commands that this member creates as the leader of the current term.
     pub(crate) fn append_commands(&mut self, bodies: &[BodyHead]) {
         let term = self.term();
         let mut last = self.log.last();
@@ -511,7 +512,7 @@ impl Member {
         }
     }
 
-    /// The disk makes no progress. Returns whether any batch was under way or waiting.
+    /// Records that the disk makes no progress. Returns whether any batch was in flight or waiting.
     pub(crate) fn disk_stalled(&mut self) -> bool {
         if self.durability.is_idle() {
             return false;
@@ -520,7 +521,7 @@ impl Member {
         true
     }
 
-    /// The next persist batch, if any change waits and not too many batches are under way.
+    /// The next persist batch, if any change waits and not too many batches are in flight.
     pub(crate) fn take_persist(&mut self) -> Option<PersistBatch> {
         let NextBatch { ticket, carries_hard_state, reset, truncate_from, heads } = self.durability.take_next()?;
         self.election_timing.issued(ticket.number());

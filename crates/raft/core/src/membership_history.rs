@@ -1,4 +1,4 @@
-//! The configuration in force: the newest in the log, committed or not (thesis 4.1).
+//! The active configuration: the newest in the log, committed or not (thesis 4.1).
 //!
 //! Uncommitted configurations are kept by index, so that a truncation restores the previous one. Of the configurations
 //! before the committed one, only the removed members are known, as long as the log shows the removals.
@@ -15,7 +15,7 @@ pub(crate) struct MembershipHistory {
     committed_index: LogIndex,
     /// Later configurations, ascending.
     later: Vec<(LogIndex, Membership)>,
-    /// Former members that `committed` lacks, and the entry of the removal, which is still in the log.
+    /// Former members that `committed` lacks, each with the index of its removal, which is still in the log.
     gone: BTreeMap<NodeId, LogIndex>,
 }
 
@@ -24,7 +24,7 @@ impl MembershipHistory {
         Self { committed, committed_index, later: Vec::new(), gone: BTreeMap::new() }
     }
 
-    /// A history that goes on after `earlier` configurations of the log, in order.
+    /// A history that continues from the log's `earlier` configurations, which must be in order.
     pub(crate) fn after(earlier: &[(LogIndex, Membership)], committed: Membership, committed_index: LogIndex) -> Self {
         let mut history = Self::new(committed, committed_index);
         let last = (history.committed_index, history.committed.clone());
@@ -34,12 +34,12 @@ impl MembershipHistory {
         history
     }
 
-    /// The configuration in force.
+    /// The active configuration.
     pub(crate) fn current(&self) -> &Membership {
         self.later.last().map_or(&self.committed, |(_, membership)| membership)
     }
 
-    /// All configurations that may be in force on some member: the newest committed one and all later ones.
+    /// All configurations that may be active on some member: the newest committed one and all later ones.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Membership> {
         core::iter::once(&self.committed).chain(self.later.iter().map(|(_, membership)| membership))
     }
@@ -49,7 +49,7 @@ impl MembershipHistory {
         self.committed.is_removed(node)
     }
 
-    /// The members of earlier configurations in the log that the configuration in force lacks, and the entry of the
+    /// The members of earlier configurations in the log that the active configuration lacks, and the entry of the
     /// removal.
     pub(crate) fn departed(&self) -> BTreeMap<NodeId, LogIndex> {
         let mut departed = self.gone.clone();
@@ -61,7 +61,7 @@ impl MembershipHistory {
         departed
     }
 
-    /// The entry with the configuration in force; zero if the group was born with it.
+    /// The entry with the active configuration; zero if it is the initial configuration.
     pub(crate) fn current_index(&self) -> LogIndex {
         self.later.last().map_or(self.committed_index, |(index, _)| *index)
     }
@@ -90,7 +90,7 @@ impl MembershipHistory {
         }
     }
 
-    /// The log doesn't show the entries up to `index` any more.
+    /// Forgets the removals up to `index`, which the log no longer contains.
     pub(crate) fn forget_through(&mut self, index: LogIndex) {
         self.gone.retain(|_, removal| index < *removal);
     }
@@ -100,7 +100,7 @@ impl MembershipHistory {
 /// removal is final.
 ///
 /// Voters that vanish without a joint configuration were removed by a forced recovery, and are left out: the member
-/// that goes on alone must not lead them, since their logs may hold committed entries that its own log lacks. Where a
+/// that continues alone must not lead them, since their logs may hold committed entries that its own log lacks. Where a
 /// forced recovery would look like the end of a joint configuration, the recovery uses up an unused id.
 fn gone(before: &Membership, at: LogIndex, after: &Membership) -> impl Iterator<Item = (NodeId, LogIndex)> {
     let is_forced = Some(before.next_id()) <= after.removed_through;

@@ -1,4 +1,4 @@
-//! Effects that gather between two calls of `take_ready`.
+//! Effects that accumulate between two calls of `take_ready`.
 
 use alloc::vec::Vec;
 

@@ -7,13 +7,13 @@
 //! and a follower drops entries only where the logs differ. So a follower that held the leader's log up to an entry
 //! holds that entry as long as the term lasts, whichever stream carried the acknowledgement. An acknowledgement of an
 //! earlier term gives no such promise: another leader may have replaced the entries since. `Raft::receive` drops those,
-//! and a `Progress` lives for one term of one leader. If late acknowledgements didn't count, a slow line, on which
-//! acknowledgements take longer than the leader's patience, might never commit an entry.
+//! and a `Progress` lives for one term of one leader. If late acknowledgements didn't count, a slow link, on which
+//! acknowledgements take longer than the leader's resend timeout, might never commit an entry.
 //!
-//! An append counts as lost when answers to later heartbeats have come without an acknowledgement, and more time has
-//! passed than the slowest acknowledgements took lately. Heartbeats don't wait for the follower's disk, and
-//! acknowledgements do: a disk that is mostly fast and slow now and then loses nothing. From every state, a bounded
-//! number of answered heartbeats leads to another append.
+//! An append counts as lost when responses to later heartbeats have arrived without an acknowledgement, and more time
+//! has passed than the slowest acknowledgements took lately. Heartbeats don't wait for the follower's disk, and
+//! acknowledgements do: the time condition avoids resends to a follower whose disk is only occasionally slow. From
+//! every state, a bounded number of heartbeat responses leads to another append.
 
 use blockraft_types::message::{AppendVerdict, ConflictHint, HeartbeatReply, ReadRound, StreamEpoch};
 use blockraft_types::{LogIndex, NodeId, Position, Term};
@@ -41,7 +41,7 @@ pub(crate) struct Progress {
     sent_ever: LogIndex,
     inflight: Inflight,
     fill_state: AppendFillState,
-    /// The last round that the follower answered.
+    /// The last round that the follower responded to.
     acknowledged_round: ReadRound,
     /// The last round begun.
     begun_round: ReadRound,
@@ -52,52 +52,52 @@ pub(crate) struct Progress {
     wait: AckWait,
     /// How long the slowest acknowledgements took lately.
     acknowledged: DecayingEstimate,
-    /// Whether the next acknowledgement takes something off the measure. So the measure fades with time, however many
-    /// fast acknowledgements come, and not while none comes.
+    /// Whether the next acknowledgement decays the estimate. This way the estimate decays with time, not with the
+    /// number of fast acknowledgements, and doesn't decay while none arrives.
     is_fading: bool,
     /// An unacknowledged entry: the stream, the index, and the ticks since sending.
     timed_entry: Option<(StreamEpoch, LogIndex, u32)>,
-    /// An unanswered heartbeat, and the ticks since sending.
+    /// A heartbeat that has no response yet, and the ticks since sending.
     timed_round: Option<(ReadRound, u32)>,
-    /// The round of a heartbeat, and an entry that the follower was known to hold then: the answer must not deny that
-    /// entry.
+    /// The round of a heartbeat, and an entry that the follower was known to hold then: the response must not report
+    /// that entry as missing.
     must_still_hold: Option<(ReadRound, LogIndex)>,
-    /// Ticks since the follower was last heard.
+    /// Ticks since the leader last heard from the follower.
     silent_ticks: u32,
-    /// Ticks since the follower was last up to date, made progress, or had a reason to stand still.
+    /// Ticks since the follower was last up to date, made progress, or had a valid reason not to.
     frozen_ticks: u32,
     freeze: FreezeAlarmState,
-    /// The entry whose payload the follower's gate waits for.
+    /// The entry that the follower holds back until its payload is durable.
     waiting_for: Option<LogIndex>,
-    /// The last commit index told to the follower.
+    /// The last commit index sent to the follower.
     told_commit: LogIndex,
 }
 
 /// The wait for an acknowledgement, since an idle follower was sent an append or the last acknowledgement came.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct AckWait {
-    /// Heartbeats up to this round left before the wait began: their answers say nothing about the append.
+    /// Heartbeats up to this round were sent before the wait began, so their responses say nothing about the append.
     after: ReadRound,
-    /// Answers to later heartbeats.
+    /// The number of responses to later heartbeats.
     responses: u32,
     ticks: u32,
 }
 
-/// Zero is the stream of no leader.
+/// Streams start at 1: no leader uses stream zero.
 const FIRST_STREAM: StreamEpoch = StreamEpoch(1);
 
-/// An append counts as lost after answers to this many later heartbeats without an acknowledgement. The first answer
-/// may have overtaken the acknowledgement.
+/// An append counts as lost after responses to this many later heartbeats without an acknowledgement. The first
+/// response may have overtaken the acknowledgement.
 const RESPONSES_BEFORE_PROBE: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ReplicationState {
-    /// One append, then a wait for the answer.
+    /// The leader sends one append, and then waits for the response.
     Probe(ProbeWait),
     Replicate,
     /// A snapshot is offered until the follower has installed it.
     Snapshot,
-    /// The follower lost acknowledged entries: none of its answers counts in this term.
+    /// The follower lost acknowledged entries: none of its responses counts in this term.
     Fenced,
 }
 
@@ -105,7 +105,7 @@ enum ReplicationState {
 enum ProbeWait {
     None,
     ForResponse,
-    /// The follower may be down: the next answer to a heartbeat ends the wait.
+    /// The follower may be down: the next heartbeat response ends the wait.
     ForSignOfLife,
 }
 
@@ -124,16 +124,16 @@ enum AppendFillState {
     Out { prev: LogIndex },
 }
 
-/// The diagnosis after an answer or a tick.
+/// The problem, if any, that a response or a tick revealed about a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProgressDiagnosis {
     Nothing,
-    /// The follower denies an entry that it once acknowledged.
+    /// The follower no longer has an entry that it once acknowledged.
     Regressed {
         matched: LogIndex,
         reported: LogIndex,
     },
-    /// The follower answers heartbeats but makes no progress.
+    /// The follower responds to heartbeats but makes no progress.
     Frozen,
 }
 
@@ -142,7 +142,7 @@ pub(crate) enum ProgressDiagnosis {
 pub(crate) struct LeaderView<'a> {
     pub(crate) term: Term,
     pub(crate) log: &'a LogView,
-    /// Later entries aren't known to the driver yet.
+    /// The last entry that the driver can read; later entries haven't been handed to it yet.
     pub(crate) readable: LogIndex,
     pub(crate) commit_index: LogIndex,
     pub(crate) config: &'a Config,
@@ -153,9 +153,9 @@ pub(crate) struct LeaderView<'a> {
 pub(crate) struct NeedsSnapshot;
 
 impl Progress {
-    /// A follower unknown to a new leader: probe at the end of the log (Raft paper, section 5.3).
+    /// The initial progress of a follower, which starts by probing at the end of the log (Raft paper, section 5.3).
     ///
-    /// `response` is how long the follower took to answer as a voter.
+    /// `response` is how long the follower took to respond as a voter.
     pub(crate) fn new(last: LogIndex, response: DecayingEstimate) -> Self {
         Self {
             state: ReplicationState::Probe(ProbeWait::None),
@@ -207,12 +207,12 @@ impl Progress {
         self.state == ReplicationState::Replicate && index <= self.match_index
     }
 
-    /// Whether the last commit index told to the follower covers `index`.
+    /// Whether the last commit index sent to the follower covers `index`.
     pub(crate) fn knows_commit(&self, index: LogIndex) -> bool {
         index <= self.told_commit
     }
 
-    /// Whether the follower was heard within `ticks`.
+    /// Whether the leader has heard from the follower within `ticks`.
     pub(crate) const fn is_heard_within(&self, ticks: u32) -> bool {
         self.silent_ticks < ticks && !self.is_fenced()
     }
@@ -232,8 +232,8 @@ impl Progress {
         }
     }
 
-    /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that answers but has stood
-    /// still for `timeout` ticks.
+    /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that responds but has made
+    /// no progress for `timeout` ticks.
     pub(crate) fn tick(&mut self, last: LogIndex, timeout: u32, measured_max: u32) -> ProgressDiagnosis {
         if let Some((_, _, ticks)) = &mut self.timed_entry {
             *ticks = (*ticks + 1).min(measured_max);
@@ -241,7 +241,7 @@ impl Progress {
         if let Some((_, ticks)) = &mut self.timed_round {
             *ticks = (*ticks + 1).min(measured_max);
         }
-        // The patience with acknowledgements may exceed `measured_max`.
+        // The acknowledgement timeout may exceed `measured_max`.
         self.wait.ticks = (self.wait.ticks + 1).min(measured_max.saturating_mul(2));
         self.silent_ticks = self.silent_ticks.saturating_add(1);
         let behind = self.match_index < last && self.waiting_for.is_none();
@@ -258,7 +258,7 @@ impl Progress {
         ProgressDiagnosis::Frozen
     }
 
-    /// Some time has passed: what was slow may be fast by now.
+    /// Allows the estimate to decay, since a slow follower may have become fast.
     pub(crate) const fn fade(&mut self) {
         self.is_fading = true;
     }
@@ -273,14 +273,14 @@ impl Progress {
         self.repeated_commit(commit_index)
     }
 
-    /// The same for a heartbeat that repeats a round. The answer can't be told from an earlier answer of the round, so
-    /// `must_still_hold` isn't set.
+    /// The commit index for a heartbeat that repeats a round. Its response can't be distinguished from an earlier
+    /// response in that round, so `must_still_hold` isn't set.
     pub(crate) fn repeated_commit(&mut self, commit_index: LogIndex) -> LogIndex {
         self.told_commit = commit_index.min(self.match_index);
         self.told_commit
     }
 
-    /// Whether the follower could learn of a commit that no message on the way announces.
+    /// Whether the follower could be sent a newer commit index than any message in flight announces.
     pub(crate) fn misses_commit(&self, commit_index: LogIndex) -> bool {
         let idle = self.state == ReplicationState::Replicate && self.fill_state == AppendFillState::None;
         idle && self.told_commit < commit_index.min(self.match_index)
@@ -338,7 +338,7 @@ impl Progress {
         }))
     }
 
-    /// The driver sent the ordered range, or as much of the range as fitted.
+    /// Records that the driver sent the requested range, or as much of it as fitted.
     pub(crate) fn sent(&mut self, sent: AppendSent) {
         let prev = sent.prev;
         self.sent_ever = self.sent_ever.max(sent.last);
@@ -362,12 +362,12 @@ impl Progress {
         }
     }
 
-    /// The wait for an acknowledgement begins anew.
+    /// Restarts the wait for an acknowledgement.
     fn await_acknowledgement(&mut self) {
         self.wait = AckWait { after: self.begun_round, responses: 0, ticks: 0 };
     }
 
-    /// An answer to an append of this term.
+    /// Handles a response to an append of this term.
     pub(crate) fn on_response(
         &mut self,
         stream: StreamEpoch,
@@ -413,11 +413,12 @@ impl Progress {
         self.next_index = self.next_index.max(self.match_index.next());
         self.inflight.free_through(self.match_index);
         self.await_acknowledgement();
-        // An answer from before the connection broke is no sign of life afterwards: `ForSignOfLife` stays.
+        // A response from before the connection broke doesn't show that the follower is still alive, so `ForSignOfLife`
+        // stays.
         if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForResponse)) {
             self.state = ReplicationState::Replicate;
-            // A gate may let in the first part of an append before the rest: all entries sent in this stream are on
-            // their way.
+            // The follower may accept the first part of an append while it waits for the payloads of the rest. So treat
+            // all entries sent in this stream as still in flight.
             self.next_index = self.sent_through.next();
         }
         assert!(self.match_index < self.next_index, "the next index must be above the match index");
@@ -459,12 +460,12 @@ impl Progress {
         }
     }
 
-    /// The round-trip time of the timed heartbeat, if `round` answers that heartbeat.
+    /// The round-trip time of the timed heartbeat, if a response for `round` acknowledges that heartbeat.
     pub(crate) fn round_trip(&mut self, round: ReadRound) -> Option<u32> {
         self.timed_round.take_if(|(timed, _)| *timed <= round).map(|(_, ticks)| ticks)
     }
 
-    /// An answer to a heartbeat of this term; `log` is the leader's.
+    /// Handles a response to a heartbeat of this term; `log` is the leader's.
     pub(crate) fn on_heartbeat_response(&mut self, reply: HeartbeatReply, log: &LogView) -> ProgressDiagnosis {
         self.silent_ticks = 0;
         self.is_link_busy = false;

@@ -1,6 +1,7 @@
 //! Majorities of a configuration, joint or not: sort the voters' values, take the middle.
 //!
-//! Learners and strangers are never asked. A joint configuration needs both halves (Raft paper, section 6).
+//! Learners and non-members never count. A joint configuration needs a majority of both halves, the old and the new
+//! voters (Raft paper, section 6).
 
 use alloc::vec::Vec;
 
@@ -38,7 +39,7 @@ impl<'a> VoterSet<'a> {
         self.reached(says_yes) == Some(true)
     }
 
-    /// The state of an election in which every voter has granted, refused, or not answered yet.
+    /// The state of an election in which every voter has granted, refused, or not responded yet.
     pub(crate) fn tally(&self, verdict: impl Fn(NodeId) -> Option<VoteVerdict>) -> VoteTally {
         if self.agrees(|node| verdict(node) == Some(VoteVerdict::Granted)) {
             return VoteTally::Won;
@@ -51,7 +52,7 @@ impl<'a> VoterSet<'a> {
 fn middle<T: Ord + Copy>(values: impl ExactSizeIterator<Item = T>) -> Option<T> {
     // Of n ascending values, the value at (n - 1) / 2 has n / 2 + 1 values at or above.
     let at = values.len().checked_sub(1)? / 2;
-    // The leader asks for majorities with each answer of a follower: the values of few voters need no allocation.
+    // The leader computes a majority for every follower response, so avoid an allocation for small groups.
     let mut few = [None; VOTERS_WITHOUT_ALLOCATION];
     let mut many = Vec::new();
     let sorted = match few.get_mut(..values.len()) {

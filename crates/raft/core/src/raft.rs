@@ -1,6 +1,6 @@
-//! The member itself: inputs in, effects out.
+//! `Raft`, the state machine of one member, which takes inputs and produces effects.
 //!
-//! This file hands each input to the present role and performs the transition that the role requests. The rules about
+//! This file hands each input to the current role and performs the transition that the role requests. The rules about
 //! terms that all messages share are here as well (Raft paper, section 5.1).
 
 mod effects;
@@ -44,7 +44,7 @@ use crate::transition::Transition;
 pub struct Raft {
     member: Member,
     role: RoleState,
-    /// As told in the last [`Ready`](crate::Ready).
+    /// The role, term and leader as reported in the last [`Ready`](crate::Ready).
     told_state: StateChange,
     told_membership: ActiveMembership,
 }
@@ -58,14 +58,14 @@ enum RoleState {
 }
 
 impl Raft {
-    /// A member that continues from durable state.
+    /// Creates a member from its durable state.
     ///
     /// `seed` is the only source of randomness: draw the seed from the operating system, or fix it to repeat a run.
     ///
     /// # Errors
     ///
     /// When the parts of `restored` contradict each other: the directory is damaged or belongs to another member. Also
-    /// when the log lost its end in a group that can't make the loss good.
+    /// when the log lost its end in a group that can't recover from the loss.
     pub fn new(config: Config, seed: u64, restored: RestoredState) -> Result<Self, RestoreError> {
         let (memberships, commit_index) = restored.check()?;
         let RestoredState { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
@@ -149,9 +149,9 @@ impl Raft {
 
     /// Asks that exactly `voters` vote: listed learners are promoted and other voters demoted to learners, in one step.
     ///
-    /// `based_on` is the [index](ActiveMembership::index) of the committed configuration that the caller has seen. If another
-    /// one is in force, the request is refused as [`ChangeRefusal::Outdated`], so it never undoes a later change.
-    /// Otherwise it is handled and answered like an [`Input::ChangeMembership`].
+    /// `based_on` is the [index](ActiveMembership::index) of the committed configuration that the caller has seen. If
+    /// another one is active, the request is refused as [`ChangeRefusal::Outdated`], so it never undoes a later change.
+    /// Otherwise it is handled and reported like an [`Input::ChangeMembership`].
     pub fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
         self.change_members(ticket, ChangeRequest::Voters { voters, based_on });
     }
@@ -182,12 +182,12 @@ impl Raft {
         }
     }
 
-    /// The configuration in force, if the configuration or its standing changed since the last call.
+    /// The active configuration, if it or its status changed since the last call.
     fn take_membership(&mut self) -> Option<ActiveMembership> {
         let member = &self.member;
         let told = &self.told_membership;
         let is_told = (told.index, told.membership_status) == (member.membership_index(), membership_status(member));
-        // A committed configuration is never replaced in its place.
+        // A committed configuration is never replaced by another one at the same index.
         if is_told && (told.membership_status == MembershipStatus::Committed || told.membership == *member.membership())
         {
             return None;
@@ -217,9 +217,9 @@ impl Raft {
             Message::RequestVote(request) => self.receive_vote_request(from, request),
             Message::RequestVoteReply(reply) => self.receive_vote_reply(from, reply),
 
-            // The leader of an earlier term must learn of the present term, or members stuck behind that leader never
-            // would. No leader uses stream zero or round zero: if the receiver leads the present term by the time of
-            // arrival, the reply answers no message of that term.
+            // The leader of an earlier term must learn of the current term, or members stuck behind that leader never
+            // would. No leader uses stream zero or round zero: if the receiver leads the current term by the time of
+            // arrival, the reply matches no request of that term.
             Message::AppendEntries(append) if named < own => {
                 let last = self.member.log.last().position;
                 let hint = ConflictHint { term: None, first_index: last.index.next(), last };
@@ -293,8 +293,8 @@ impl Raft {
             RoleState::Candidate(_) => false,
             RoleState::Leader(_) => true,
         };
-        // Raft paper, section 6; thesis 4.2.3: a member that hears a leader helps no candidate to depose the leader,
-        // unless the leader itself hands over.
+        // Raft paper, section 6; thesis 4.2.3: a member in contact with a leader refuses all candidates, unless the
+        // leader itself hands over.
         if hears_leader && request.reason == CampaignReason::Timeout {
             return self.member.reply_to_vote(from, request, VoteVerdict::Refused);
         }
@@ -323,7 +323,7 @@ impl Raft {
         }
     }
 
-    /// Follows `from` in `term`, which is at least the present term, if `from` can be the leader.
+    /// Follows `from` in `term`, which is at least the current term, if `from` can be the leader.
     ///
     /// No member follows a leader whose removal is committed here. After a forced recovery, the former members may
     /// still be alive. Their leader would count this member's acknowledgements for entries that are compacted here,
@@ -390,8 +390,8 @@ impl Raft {
         self.member.outbox.refused_reads.push(RefusedRead { ticket, reason });
     }
 
-    /// An answer names a later term. Only a member's answer ends the present term: removed members still get messages
-    /// (`departures`), but the leader doesn't step down for them.
+    /// Handles a response with a later term. Only a current member's response ends the current term: removed members
+    /// still get messages (`removed_members`), but the leader doesn't step down for them.
     fn hear_later_term(&mut self, from: NodeId, term: Term) {
         if self.member.membership().incarnation(from).is_some() {
             self.enter_term(term, None);
@@ -404,7 +404,8 @@ impl Raft {
         self.perform(Transition::Follow { leader });
     }
 
-    /// Performs a requested transition. A won ballot may request the next step at once, never more than three steps.
+    /// Performs a requested transition. Winning a pre-vote or a vote may request the next transition at once, up to
+    /// three in a row.
     fn perform(&mut self, transition: Transition) {
         let mut next = transition;
         loop {
@@ -435,7 +436,7 @@ impl Raft {
         }
     }
 
-    /// Takes the role and counts the member's own vote, which may already be a majority.
+    /// Becomes a candidate and counts the member's own vote, which may already be a majority.
     fn become_candidate(&mut self, mut candidate: Candidate) -> Transition {
         let transition = candidate.count(&mut self.member);
         self.become_role(RoleState::Candidate(candidate));
@@ -449,9 +450,9 @@ impl Raft {
     }
 }
 
-/// The member seen from outside.
+/// Read-only views of the member's state.
 impl Raft {
-    /// A member seen from outside.
+    /// A snapshot of the member's observable state.
     #[must_use]
     pub fn status(&self) -> Status {
         let member = &self.member;
@@ -486,7 +487,7 @@ impl Raft {
         self.role.name(&self.member)
     }
 
-    /// The leader of the present term, if known to this member.
+    /// The leader of the current term, if known to this member.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
@@ -496,13 +497,13 @@ impl Raft {
         }
     }
 
-    /// The configuration in force: the newest in the log, committed or not.
+    /// The active configuration: the newest in the log, committed or not.
     #[must_use]
     pub fn membership(&self) -> &Membership {
         self.member.membership()
     }
 
-    /// The present term.
+    /// The current term.
     #[must_use]
     pub const fn term(&self) -> Term {
         self.member.term()
@@ -516,9 +517,9 @@ impl Raft {
 
     /// A read index without a round of heartbeats, for a read during which `follower` was in `term`.
     ///
-    /// The follower must have looked at its own term *after* the read began. Its statement then proves as much as its
-    /// answer to a heartbeat. `None` unless this member leads in `term`, has committed an entry of that term, and forms
-    /// a quorum with the follower; the caller then uses [`Input::Read`].
+    /// The follower must have looked at its own term *after* the read began. Its statement then proves as much as a
+    /// heartbeat response. `None` unless this member leads in `term`, has committed an entry of that term, and forms a
+    /// quorum with the follower; the caller then uses [`Input::Read`].
     #[must_use]
     pub fn read_index_with(&self, follower: NodeId, term: Term) -> Option<LogIndex> {
         match &self.role {
@@ -557,13 +558,13 @@ impl Raft {
         self.member.recovery.map(|recovery| recovery.lost())
     }
 
-    /// The longest election timeout in force: the configured one, or longer where members or disks are slower.
+    /// The longest election timeout in effect: the configured one, or longer where members or disks are slower.
     #[must_use]
     pub const fn election_ticks_max(&self) -> u32 {
         self.member.election_ticks_max()
     }
 
-    /// How long the oldest persist batch may be under way until the [disk counts as stalled](Input::StorageStalled):
+    /// How long the oldest persist batch may be in flight until the [disk counts as stalled](Input::StorageStalled):
     /// the longest configured election timeout, or longer where batches are measured to take longer.
     #[must_use]
     pub fn storage_ticks_max(&self) -> u32 {

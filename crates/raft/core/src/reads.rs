@@ -1,6 +1,6 @@
 //! Reads that wait until the leader has confirmed its leadership (thesis 6.4).
 //!
-//! The leader numbers the rounds: an answer counts for the named round and for earlier rounds, never for a read that
+//! The leader numbers the rounds: a response counts for the named round and for earlier rounds, never for a read that
 //! came after the round began. All reads that wait when a round begins share the round.
 
 use alloc::collections::VecDeque;
@@ -13,9 +13,9 @@ use crate::input::ReadTicket;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PendingReads {
-    /// In no round yet.
+    /// Reads that aren't assigned to a round yet.
     waiting: Vec<ReadTicket>,
-    /// In rounds that aren't confirmed, oldest first.
+    /// The unconfirmed rounds with their reads, oldest first.
     rounds: VecDeque<PendingReadRound>,
 }
 
@@ -46,7 +46,7 @@ impl PendingReads {
         !self.waiting.is_empty() && self.rounds.is_empty()
     }
 
-    /// Round `number` begins while `index` is committed.
+    /// Begins round `number` for the waiting reads, with `index` as their read index.
     pub(crate) fn begin(&mut self, number: ReadRound, index: LogIndex) {
         assert!(self.rounds.back().is_none_or(|round| round.number < number), "read round numbers must increase");
         if !self.waiting.is_empty() {
@@ -54,13 +54,13 @@ impl PendingReads {
         }
     }
 
-    /// The rounds up to `confirmed` are over.
+    /// Removes and returns the rounds up to `confirmed`.
     pub(crate) fn confirm(&mut self, confirmed: ReadRound) -> Vec<PendingReadRound> {
         let over = self.rounds.partition_point(|round| round.number <= confirmed);
         self.rounds.drain(..over).collect()
     }
 
-    /// All unconfirmed reads: leadership ended.
+    /// Returns all unconfirmed reads, when leadership has ended.
     pub(crate) fn abandon(self) -> impl Iterator<Item = ReadTicket> {
         self.rounds.into_iter().flat_map(|round| round.tickets).chain(self.waiting)
     }

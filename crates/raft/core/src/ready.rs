@@ -1,4 +1,4 @@
-//! The effects that a member asks for, taken as a whole.
+//! The batch of effects that a member asks its caller to perform.
 
 use alloc::vec::Vec;
 
@@ -29,7 +29,8 @@ pub struct Ready {
     pub appends: Vec<AppendRange>,
     /// The batch to make durable as a whole, after all earlier batches.
     pub persist: Option<PersistBatch>,
-    /// Proposals that are now in the log, in the order of their positions. Their fate is still open.
+    /// Proposals that are now in the log, in the order of their positions. They aren't committed yet, and may still be
+    /// lost.
     pub accepted: Vec<AcceptedProposal>,
     /// Proposals that are not in the log and never will be: safe to repeat.
     pub refused: Vec<RefusedProposal>,
@@ -41,9 +42,9 @@ pub struct Ready {
     pub refused_reads: Vec<RefusedRead>,
     /// Role, term and leader, if any of them changed.
     pub state: Option<StateChange>,
-    /// The answers to requested changes of members.
+    /// The responses to requested membership changes.
     pub changes: Vec<ChangeResponse>,
-    /// The configuration in force, if the configuration or its standing changed. Connect to its members.
+    /// The active configuration, if it or its status changed. Connect to its members.
     pub membership: Option<ActiveMembership>,
     /// The target of an abandoned transfer of leadership: proposals are accepted again.
     pub transfer_aborted: Option<NodeId>,
@@ -53,7 +54,7 @@ pub struct Ready {
     /// A useless snapshot from [`Input::InstallSnapshot`](crate::Input): the log covers the snapshot, or this member
     /// leads.
     pub snapshot_unneeded: Option<Position>,
-    /// The loss that was made good: the log holds the lost entries again, and the member votes again.
+    /// The loss from which the member has recovered: the log holds the lost entries again, and the member votes again.
     pub recovered: Option<LostTail>,
     /// Alarms for the operator.
     pub alarms: Vec<Alarm>,
@@ -89,7 +90,7 @@ pub struct PersistBatch {
 /// A proposal that was appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AcceptedProposal {
-    /// The caller's name for the proposal.
+    /// The id that the caller chose for the proposal.
     pub ticket: ProposalTicket,
     /// The position of the first entry; the others follow in the same term.
     pub first: Position,
@@ -100,7 +101,7 @@ pub struct AcceptedProposal {
 /// A proposal that was not appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RefusedProposal {
-    /// The caller's name for the proposal.
+    /// The id that the caller chose for the proposal.
     pub ticket: ProposalTicket,
     /// The reason.
     pub reason: ProposalRefusal,
@@ -138,9 +139,9 @@ pub struct CommittedRange {
 /// A confirmed read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SafeRead {
-    /// The caller's name for the read.
+    /// The id that the caller chose for the read.
     pub ticket: ReadTicket,
-    /// Answer after the state machine has applied this entry.
+    /// Serve the read after the state machine has applied this entry.
     pub index: LogIndex,
     /// The term of the leader that confirmed the read.
     pub term: Term,
@@ -149,7 +150,7 @@ pub struct SafeRead {
 /// A read that was not confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RefusedRead {
-    /// The caller's name for the read.
+    /// The id that the caller chose for the read.
     pub ticket: ReadTicket,
     /// The reason.
     pub reason: ReadRefusal,
@@ -168,33 +169,33 @@ pub enum ReadRefusal {
     Full,
 }
 
-/// The answer to a requested change of members.
+/// The response to a requested membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ChangeResponse {
-    /// The caller's name for the change.
+    /// The id that the caller chose for the change.
     pub ticket: ChangeTicket,
     /// Whether the change was begun.
     pub outcome: Result<ChangeOutcome, ChangeRefusal>,
 }
 
-/// The result for a change of members that was not refused.
+/// The result for a membership change that was not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ChangeOutcome {
-    /// The configuration in force is already as requested, and committed.
+    /// The active configuration is already as requested, and committed.
     AlreadySo,
-    /// The first entry of the change is in the log. Its fate is still open.
+    /// The first entry of the change is in the log. It may still be rolled back.
     Begun {
         /// The position of that entry.
         position: Position,
     },
 }
 
-/// The configuration in force on this member: the newest in the log.
+/// The active configuration on this member: the newest in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ActiveMembership {
     /// The configuration.
     pub membership: Membership,
-    /// The entry with the configuration; zero if the group was born with it.
+    /// The entry with the configuration; zero if it is the initial configuration.
     pub index: LogIndex,
     /// Whether the configuration may still be rolled back.
     pub membership_status: MembershipStatus,
@@ -203,7 +204,7 @@ pub struct ActiveMembership {
 /// Whether a configuration can be rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MembershipStatus {
-    /// The configuration is in the log and in force; a truncation restores the previous one.
+    /// The configuration is in the log and active; a truncation restores the previous one.
     Appended,
     /// The configuration is committed: the removal of members is final.
     Committed,
@@ -221,7 +222,7 @@ pub struct StateChange {
 }
 
 impl Ready {
-    /// Whether no effect is asked for.
+    /// Whether there are no effects.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()

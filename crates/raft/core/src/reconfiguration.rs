@@ -1,8 +1,8 @@
-//! The successor of a configuration: the pure part of changing members (Raft paper, section 6).
+//! Computes the next configuration: the pure part of a membership change (Raft paper, section 6).
 //!
 //! Voters change only through a joint configuration, which needs both the old and the new voters, so any two
-//! configurations that can be in force at once have overlapping quorums. Whether a change may begin now is decided by
-//! the leader, not here.
+//! configurations that can be active at once have overlapping quorums. Whether a change may begin now is decided by the
+//! leader, not here.
 //!
 //! A joint configuration lists the voters that it demotes as learners already. So a leader of any release finishes a
 //! demotion, by dropping the outgoing voters.
@@ -36,7 +36,7 @@ impl ChangeRequest<'_> {
     }
 }
 
-/// The outcome of a change to a settled configuration.
+/// The result of planning a change to a configuration that isn't joint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ChangePlan {
     AlreadySo,
@@ -148,7 +148,7 @@ pub(crate) fn reverted(joint: &Membership) -> Membership {
     next
 }
 
-/// `after`, where members lost since `before` count as removed for ever.
+/// Returns `after`, in which the members dropped since `before` are recorded as permanently removed.
 fn without_traces_of_the_removed(before: &Membership, mut after: Membership) -> Membership {
     let gone = before.members().map(|(node, _)| node).filter(|node| after.incarnation(*node).is_none());
     after.removed_through = gone.max().max(after.removed_through);

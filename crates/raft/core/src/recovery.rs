@@ -28,13 +28,13 @@
 //! - *Wait until the log is as long as before.* The remembered length may lag behind the real length.
 //! - *Wait for the leader's commit index.* The leader of term L may count a forgotten acknowledgement a moment later.
 //!   The entry committed then exists on the leader alone, and this member would help to elect another leader.
-//! - *Start afresh after another crash.* The log has to remember the loss until the loss is made good.
+//! - *Start afresh after another crash.* The log has to remember the loss until the member has recovered from it.
 //!
 //! # What a recovering member may do
 //!
-//! A recovering member may acknowledge the entries that the log holds now, and answer heartbeats. The member has left
-//! term L, so a leader that counts the acknowledgements leads a later term and commits by counting only entries of that
-//! term. A member that acknowledges such an entry holds all earlier entries. An answer to a heartbeat, on which reads
+//! A recovering member may acknowledge the entries that the log holds now, and respond to heartbeats. The member has
+//! left term L, so a leader that counts the acknowledgements leads a later term and commits by counting only entries of
+//! that term. A member that acknowledges such an entry holds all earlier entries. A heartbeat response, on which reads
 //! and leadership rest, promises only that the member hasn't entered a later term.
 //!
 //! Leaving term L is needed for progress, not for safety: the leader of term L would continue, assume the former match
@@ -44,7 +44,7 @@
 //!
 //! If the other voters are no quorum without this member, no leader can be elected in a later term. Groups of one and
 //! two voters therefore refuse to start a member with a lost tail. While so many members recover at the same time that
-//! the others are no quorum, the group has no leader: enough whole members must come back first.
+//! the others are no quorum, the group has no leader: enough members with intact logs must come back first.
 
 use blockraft_types::{LostTail, Membership, NodeId, Term};
 
@@ -64,8 +64,8 @@ pub(crate) struct Recovery {
 }
 
 impl Recovery {
-    /// The recovery for a log that lost its end and now ends durably in `term`; `None` if no loss is known or the loss
-    /// is made good.
+    /// The recovery for a log that lost its end and now ends durably in `term`; `None` if no loss is known or the log
+    /// has recovered from it.
     pub(crate) fn of(lost: Option<LostTail>, term: Term) -> Option<Self> {
         lost.filter(|lost| !lost.is_made_good_by(term)).map(|lost| Self { lost })
     }

@@ -1,8 +1,8 @@
 //! Removed members that still get messages, in order to learn of the removal (thesis 4.2.3).
 //!
-//! Otherwise a removed member would wait for a leader that never calls again. Messages go to the member until it has
-//! answered a heartbeat that announced the commit of the removal, or until time is up. A new leader doesn't know which
-//! members have been told, and begins anew with all removals that the log shows.
+//! Otherwise a removed member would wait for a leader that never contacts it again. The member gets messages until it
+//! has responded to a heartbeat that announced the commit of the removal, or until a timeout expires. A new leader
+//! doesn't know which members have been told, and starts again with all removals that the log shows.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -27,17 +27,17 @@ impl RemovedMembers {
         self.0.contains_key(&node)
     }
 
-    /// `node` is no member from entry `removal` on.
+    /// Starts notifying `node`, which the entry at `removal` removed.
     pub(crate) fn begin(&mut self, node: NodeId, removal: LogIndex, ticks: u32) {
         self.0.entry(node).or_insert(RemovedMember { removal, ticks_left: ticks, told_in: None });
     }
 
-    /// `node` is a member again: the removal was given up.
+    /// Stops notifying `node`, which is a member again because its removal was reverted.
     pub(crate) fn cancel(&mut self, node: NodeId) {
         self.0.remove(&node);
     }
 
-    /// Counts a tick and returns the members whose time is up.
+    /// Counts a tick and returns the members whose timeout has expired.
     pub(crate) fn tick(&mut self) -> Vec<NodeId> {
         for removed_member in self.0.values_mut() {
             removed_member.ticks_left = removed_member.ticks_left.saturating_sub(1);
@@ -49,14 +49,15 @@ impl RemovedMembers {
         over
     }
 
-    /// A heartbeat of `round` leaves for `peer`; `knows` says whether `peer` then knows an entry to be committed.
+    /// Records that a heartbeat of `round` is sent to `peer`. `knows` says whether `peer` will then know that a given
+    /// entry is committed.
     pub(crate) fn told(&mut self, peer: NodeId, round: ReadRound, knows: impl Fn(LogIndex) -> bool) {
         if let Some(removed_member) = self.0.get_mut(&peer).filter(|removed_member| knows(removed_member.removal)) {
             removed_member.told_in.get_or_insert(round);
         }
     }
 
-    /// `peer` answered a heartbeat of `round`. Returns whether `peer` now knows of its removal.
+    /// Records that `peer` responded to a heartbeat of `round`. Returns whether `peer` now knows of its removal.
     pub(crate) fn on_response(&mut self, peer: NodeId, round: ReadRound) -> bool {
         let knows =
             self.0.get(&peer).and_then(|removed_member| removed_member.told_in).is_some_and(|told| told <= round);

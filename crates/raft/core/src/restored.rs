@@ -19,18 +19,18 @@ pub struct RestoredState {
     pub group: GroupId,
     /// Term and vote.
     pub hard_state: HardState,
-    /// The compacted end of the log; the genesis point if no entry was ever compacted.
+    /// The point up to which the log is compacted; the genesis point if no entry was ever compacted.
     pub anchor: LogPoint,
     /// The last entry of the log; equal to `anchor` if the log is empty.
     pub last: LogPoint,
     /// The first position of each term after `anchor`, in order.
     pub terms: Vec<Position>,
     /// The last entry that the state machine holds. That entry was committed, so committing starts there or at the
-    /// anchor. A state machine that lacks compacted entries must be refused before.
+    /// anchor. A state machine that lacks compacted entries must be refused by the caller.
     pub applied: LogIndex,
-    /// The configuration in force at max(`applied`, `anchor`).
+    /// The active configuration at max(`applied`, `anchor`).
     pub membership: Membership,
-    /// The entry with the configuration; zero if the group was born with it.
+    /// The entry with the configuration; zero if it is the initial configuration.
     pub membership_index: LogIndex,
     /// Earlier configurations, in order, as far as the log shows them: members missing from `membership` may still have
     /// to learn of their removal.
@@ -41,11 +41,12 @@ pub struct RestoredState {
     pub lost_tail: Option<LostTail>,
 }
 
-/// Why a member can't start: the parts of a [`RestoredState`] contradict each other, or a loss can't be made good.
+/// Why a member can't start: the parts of a [`RestoredState`] contradict each other, or the member can't recover from a
+/// lost log tail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RestoreError {
-    /// Zero is not a node.
+    /// The member's id is zero, which is not a valid id.
     #[error("node id 0 is invalid")]
     NoId,
     /// The state machine holds entries that the log does not reach.
@@ -92,8 +93,8 @@ pub enum RestoreError {
 }
 
 impl RestoredState {
-    /// Checks that the parts fit. Returns the configurations in force and the first commit index: all entries covered
-    /// by the state machine or the compaction were committed.
+    /// Checks that the parts fit. Returns the configuration history and the first commit index: all entries covered by
+    /// the state machine or the compaction were committed.
     pub(crate) fn check(&self) -> Result<(MembershipHistory, LogIndex), RestoreError> {
         let anchor = self.anchor.position;
         let last = self.last.position;
@@ -155,7 +156,7 @@ impl RestoredState {
         Err(RestoreError::Tail { index: if complete { index } else { index.next() } })
     }
 
-    /// A new member with an empty log, in a group that is born with `membership`.
+    /// A new member with an empty log, in a group that is bootstrapped with `membership`.
     #[must_use]
     pub fn born(id: NodeId, cluster: ClusterId, group: GroupId, membership: Membership) -> Self {
         let genesis = LogPoint::genesis(cluster, group, &membership);

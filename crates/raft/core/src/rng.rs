@@ -1,6 +1,6 @@
 //! The random number generator of a member, seeded by the caller.
 
-/// SplitMix64 (Steele, Lea and Flood 2014): enough to keep election timeouts apart, and no secret.
+/// SplitMix64 (Steele, Lea and Flood 2014): enough to keep election timeouts apart, but not cryptographically secure.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SeededRng {
     state: u64,

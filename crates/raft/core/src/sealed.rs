@@ -1,4 +1,4 @@
-//! Messages that must not leave before a persist batch is durable, as a type.
+//! Sealed messages, which can't be sent until a persist batch is durable.
 
 use blockraft_types::{GroupId, Message, NodeId, PersistNumber, PersistReceipt};
 

@@ -1,7 +1,7 @@
-//! A snapshot as the core sees it: the last entry covered, and the configuration in force there.
+//! A snapshot as the core sees it: the last entry covered, and the active configuration there.
 //!
 //! The state itself never enters the core. A leader offers a snapshot when a follower lacks entries that the leader has
-//! compacted. The follower's driver gets the snapshot by its own means, makes it durable, and hands in
+//! compacted. The follower's driver gets the snapshot by its own means, makes it durable, and submits
 //! [`Input::InstallSnapshot`](crate::Input). Only then does the core drop the log (Raft paper, section 7).
 
 use blockraft_types::{LogIndex, Membership, NodeId};
@@ -10,14 +10,14 @@ use crate::log_point::LogPoint;
 
 /// The state of the group at one point of the log, complete and durable at this member.
 ///
-/// The creator vouches that `point` is committed: some member had applied the entry.
+/// The creator guarantees that `point` is committed: some member had applied the entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Snapshot {
     /// The last entry covered.
     pub point: LogPoint,
-    /// The configuration in force at `point`.
+    /// The active configuration at `point`.
     pub membership: Membership,
-    /// The entry with the configuration; zero if the group was born with it.
+    /// The entry with the configuration; zero if it is the initial configuration.
     pub membership_index: LogIndex,
 }
 
@@ -26,6 +26,6 @@ pub struct Snapshot {
 pub struct SnapshotOffer {
     /// The leader.
     pub from: NodeId,
-    /// The least point that the snapshot has to cover: the leader can send all later entries.
+    /// The earliest point that the snapshot has to cover: the leader can send all later entries.
     pub least: LogPoint,
 }

@@ -1,4 +1,4 @@
-//! A member seen from outside, for people and metrics.
+//! A member's observable state, for operators and metrics.
 
 use alloc::collections::BTreeMap;
 
@@ -15,9 +15,9 @@ pub struct Status {
     pub role: Role,
     /// Term and vote.
     pub hard_state: HardState,
-    /// The leader of the present term, if known.
+    /// The leader of the current term, if known.
     pub leader: Option<NodeId>,
-    /// The compacted end of the log.
+    /// The position before the first entry, up to which the log is compacted.
     pub anchor: Position,
     /// The last entry of the log.
     pub last: Position,
@@ -34,7 +34,7 @@ pub struct Status {
     pub held_by_all: LogIndex,
     /// Bytes of uncommitted bodies.
     pub uncommitted_bytes: u64,
-    /// The configuration in force.
+    /// The active configuration.
     pub membership: Membership,
     /// The entry with the configuration, committed if the commit index reaches it.
     pub membership_index: LogIndex,
@@ -48,7 +48,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// The configuration in force, and whether a rollback is possible.
+    /// The active configuration, and whether a rollback is possible.
     #[must_use]
     pub fn active_membership(&self) -> ActiveMembership {
         let committed = self.membership_index <= self.commit_index;
@@ -70,7 +70,7 @@ pub struct ProgressStatus {
     pub inflight_messages: usize,
     /// Bytes of bodies in those appends.
     pub inflight_bytes: u64,
-    /// Ticks since the follower was last heard.
+    /// Ticks since the leader last heard from the follower.
     pub silent_ticks: u32,
     /// The entry whose payload the follower waits for.
     pub waiting_for: Option<LogIndex>,

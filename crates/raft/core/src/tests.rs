@@ -1,4 +1,4 @@
-//! Tests of the member: claims of the Raft paper, stories as scripts, and a cluster under random faults.
+//! Tests of the member: claims of the Raft paper, scripted scenarios, and a cluster under random faults.
 
 #![expect(clippy::indexing_slicing, reason = "a test may fail by panicking")]
 

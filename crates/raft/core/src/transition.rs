@@ -7,12 +7,12 @@ use blockraft_types::message::CampaignReason;
 pub(crate) enum Transition {
     /// Keep the role.
     Stay,
-    /// Follow in the present term; `leader` is set if known.
+    /// Follow in the current term; `leader` is set if known.
     Follow { leader: Option<NodeId> },
     /// Ask whether an election could be won.
     PreCampaign,
     /// Ask for votes in the next term.
     Campaign { reason: CampaignReason },
-    /// Lead the present term.
+    /// Lead the current term.
     Lead,
 }

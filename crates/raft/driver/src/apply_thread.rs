@@ -1,4 +1,4 @@
-//! Applies committed entries and answers their callers, on a thread of its own or on the loop's.
+//! Applies committed entries and responds to their callers, on a dedicated thread or on the driver loop's thread.
 
 use core::cell::RefCell;
 use core::fmt;
@@ -26,23 +26,23 @@ use crate::stop::StopReason;
 
 /// The loop's handle to the state machine.
 pub(crate) enum ApplyThread {
-    /// The state machine has the thread `apply`.
+    /// The state machine runs on its own thread, `apply`.
     Own {
         jobs: Sender<StateMachineJob>,
         thread: JoinHandle<()>,
         /// Set if the loop applies quick entries itself.
         idle: Option<Arc<Mutex<IdleApplier>>>,
     },
-    /// The loop itself applies; `None` after the end.
+    /// The driver's loop applies the entries itself; `None` once the state machine has stopped.
     InLoop(RefCell<Option<Box<dyn ApplyWorker>>>),
-    /// A future applies, in virtual time.
+    /// A future applies the entries, in virtual time.
     Polled(Arc<ApplyQueue>),
 }
 
 /// A state machine whose jobs wait for [`run`](Self::run).
 #[derive(Default)]
 pub struct ApplyQueue {
-    /// `None` after the end or a failure.
+    /// `None` once the state machine has stopped or failed.
     applier: Mutex<Option<Box<dyn ApplyWorker>>>,
     jobs: Mutex<VecDeque<StateMachineJob>>,
     changed: Notify,
@@ -62,7 +62,8 @@ impl ApplyQueue {
         ApplyThread::Polled(Arc::clone(self))
     }
 
-    /// Awaits `ready` before each job, and ends with the state machine. Poll it only after the driver has started.
+    /// Awaits `ready` before each job, and resolves when the state machine stops. Poll it only after the driver has
+    /// started.
     pub async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
         while self.applier.lock().as_deref().map(|applier| join_front(applier, &mut self.jobs.lock())).is_some() {
             let Some(ready) = self.jobs.lock().front().map(|job| ready(job.kind())) else {
@@ -74,7 +75,8 @@ impl ApplyQueue {
         }
     }
 
-    /// An end takes effect at once, because the loop can't wait for the future.
+    /// Queues `job`. A job that stops the state machine takes effect at once, because the loop can't wait for the
+    /// future.
     fn push(&self, job: StateMachineJob) {
         let is_end = matches!(job, StateMachineJob::End(_));
         if matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)) {
@@ -92,7 +94,7 @@ impl ApplyQueue {
     }
 }
 
-/// Carries out jobs until the end or a failure.
+/// Runs the state machine's jobs until it stops or fails.
 pub(crate) trait ApplyWorker: Send {
     fn carry_out(&mut self, job: StateMachineJob) -> ControlFlow<()>;
 
@@ -104,13 +106,13 @@ pub(crate) trait ApplyWorker: Send {
 
 /// Where the apply thread leaves the state machine between its jobs.
 pub(crate) struct IdleApplier {
-    /// `None` while the thread works, and after the end or a failure.
+    /// `None` while the thread works, and once the state machine has stopped or failed.
     applier: Option<Box<dyn ApplyWorker>>,
     /// Jobs that were sent to the thread and aren't done. No entry may overtake them.
     jobs: usize,
 }
 
-/// How an apply thread ends.
+/// How an apply thread exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyThreadExit {
     /// Queued entries are applied and flushed.
@@ -217,7 +219,7 @@ impl ApplyThread {
                     }
                     idle.jobs += 1;
                 }
-                // If the thread has ended, the loop already has the reason.
+                // If the thread has exited, the loop already knows why.
                 drop(jobs.send(job));
             }
             Self::Polled(queue) => queue.push(job),
@@ -230,7 +232,7 @@ impl ApplyThread {
         }
     }
 
-    /// Waits until the state machine has ended.
+    /// Stops the state machine, and waits until it has stopped.
     pub(crate) fn end(self, ending: ApplyThreadExit) {
         self.send(StateMachineJob::End(ending));
         if let Self::Own { thread, .. } = self {
@@ -240,11 +242,11 @@ impl ApplyThread {
     }
 }
 
-/// The thread `apply` if it shares the state machine with the loop.
+/// The main function of the thread `apply` when it shares the state machine with the loop.
 fn take_turns(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
-        // Taken at the end too, so that this thread drops the state machine.
+        // Taken for the final job too, so that this thread drops the state machine.
         let applier = idle.lock().applier.take();
         let (Some(jobs), Some(mut applier)) = (jobs, applier) else { return };
         let count = jobs.len();
@@ -257,13 +259,13 @@ fn take_turns(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
     }
 }
 
-/// Waits for a job, and takes all waiting jobs. `None` at an abrupt end, which doesn't wait for jobs queued earlier.
+/// Waits for a job, and takes all waiting jobs. `None` on an abrupt exit, which doesn't wait for jobs queued earlier.
 fn next_jobs(waiting: &Receiver<StateMachineJob>) -> Option<Vec<StateMachineJob>> {
     let jobs: Vec<StateMachineJob> = core::iter::once(waiting.recv().ok()?).chain(waiting.try_iter()).collect();
     (!jobs.iter().any(|job| matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)))).then_some(jobs)
 }
 
-/// Returns whether the state machine goes on.
+/// Runs `jobs`. Returns whether the state machine keeps running.
 fn carry_out_all(applier: &mut dyn ApplyWorker, jobs: Vec<StateMachineJob>) -> bool {
     let mut jobs = VecDeque::from(jobs);
     loop {
@@ -275,7 +277,7 @@ fn carry_out_all(applier: &mut dyn ApplyWorker, jobs: Vec<StateMachineJob>) -> b
     }
 }
 
-/// Turns the ranges at the front of `jobs` into one, as far as the state machine wants that.
+/// Merges the ranges at the front of `jobs` into one, as far as the state machine allows.
 fn join_front(applier: &dyn ApplyWorker, jobs: &mut VecDeque<StateMachineJob>) {
     if jobs.len() < 2 {
         return;
@@ -349,7 +351,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         let applied = self.machine.apply(entries);
         let outputs = applied.map_err(|source| StopReason::ApplyFailed { source: Arc::new(source) })?;
         assert_eq!(outputs.len(), entries.len(), "a state machine gives one output for each entry");
-        // A notice takes several locks, even without receivers. A later receiver begins by reading the value.
+        // A notification takes several locks, even without receivers. A later receiver begins by reading the value.
         self.shared.applied.send_if_modified(|applied| {
             *applied = ApplyProgress::Running(last);
             self.shared.applied.receiver_count() > 0
@@ -402,12 +404,12 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         self.shared.apply_deadline.get().is_some_and(|deadline| Instant::now() >= *deadline)
     }
 
-    /// Waits for a flush in the background. Returns whether the state machine goes on.
+    /// Waits for a background flush. Returns whether the state machine keeps running.
     fn join_flush(&mut self) -> bool {
         self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false))
     }
 
-    /// Reports to the loop. A loop that has ended needs no report.
+    /// Reports to the loop. A loop that has exited needs no report.
     fn tell(&self, item: InboxItem<SM::Output, E>) {
         let _ = self.shared.inbox.push(item);
     }
@@ -479,7 +481,7 @@ fn fail<O, E>(shared: &DriverShared<O, E>, reason: &StopReason) {
     error!(node, group, error = reason as &dyn core::error::Error, "apply_failed");
 }
 
-/// How much is read and applied at once.
+/// How many bytes of entries are read and applied at once.
 const READ_BYTES: u64 = 4 << 20;
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::held_appends::body_bytes;
 #[derive(Debug)]
 pub(crate) struct Backlog {
     applied: LogIndex,
-    /// Bytes of bodies handed out, by the last index of each range.
+    /// The body bytes handed to the state machine, by the last index of each range.
     given: VecDeque<(LogIndex, u64)>,
     bytes: u64,
     bytes_max: u64,
@@ -24,7 +24,7 @@ impl Backlog {
         self.applied
     }
 
-    /// Whether entries may be handed over from memory; otherwise the apply thread reads the log when their turn comes.
+    /// Whether entries may be handed over from memory; otherwise the apply thread reads the log when they are due.
     pub(crate) const fn has_capacity(&self) -> bool {
         self.bytes < self.bytes_max
     }

@@ -8,8 +8,8 @@ use std::collections::vec_deque::Iter;
 
 use blockraft_types::{Entry, LogIndex};
 
-/// A contiguous end of the log. Invariant: ends at the last entry whose body the replica was given, and begins no later
-/// than the first entry that isn't durable.
+/// A contiguous tail of the log. Invariant: ends at the last entry whose body the replica was given, and begins no
+/// later than the first entry that isn't durable.
 #[derive(Debug)]
 pub(crate) struct BodyCache {
     entries: VecDeque<Entry>,
@@ -62,7 +62,7 @@ impl BodyCache {
         dropped
     }
 
-    /// Forgets old durable entries beyond the window.
+    /// Evicts old durable entries that exceed the cache's limits.
     pub(crate) fn evict(&mut self, durable: LogIndex) {
         while self.bytes > self.recent_bytes_max || self.entries.len() > self.recent_entries_max {
             let Some(entry) = self.entries.pop_front_if(|entry| entry.head.position.index <= durable) else { return };

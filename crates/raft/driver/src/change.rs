@@ -5,13 +5,13 @@ use blockraft_types::ChangeRefusal;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
-/// Why a membership change was not begun, as far as the driver knows.
+/// Why a membership change was not started, as far as the driver knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ChangeError {
     /// The core refused the change and appended no entry.
     #[error("the change was refused: {0}")]
     Refused(ChangeRefusal),
-    /// The driver has stopped. The change may have been begun; asking again is safe.
+    /// The driver has stopped. The change may have been started; retrying is safe.
     #[error("the driver has stopped")]
     Stopped,
 }

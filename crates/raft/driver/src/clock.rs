@@ -1,4 +1,4 @@
-//! Ticks at fixed distances from a fixed origin.
+//! Schedules ticks at fixed intervals from a fixed origin.
 
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ impl TickClock {
     pub(crate) fn due(&mut self, now: Instant) -> u32 {
         let Some(late) = now.checked_duration_since(self.next) else { return 0 };
         let due = u32::try_from(late.as_nanos() / self.tick.as_nanos()).unwrap_or(u32::MAX - 1) + 1;
-        // So far beyond the range of an `Instant`, the fixed origin is given up.
+        // If the next tick is beyond the range of an `Instant`, the fixed origin is abandoned.
         self.next =
             self.tick.checked_mul(due).and_then(|ticks| self.next.checked_add(ticks)).unwrap_or(now + self.tick);
         due.min(self.per_pause_max)

@@ -20,7 +20,7 @@ pub(crate) struct Compaction {
     anchor: LogIndex,
     last: LogIndex,
     bytes: u64,
-    /// Bytes of bodies up to an index, since the previous mark; coarse, to bound the number of marks.
+    /// The body bytes up to an index, since the previous mark. Marks are coarse, to limit their number.
     marks: VecDeque<(LogIndex, u64)>,
     /// When the log was compacted last.
     compacted_at: u64,
@@ -45,7 +45,7 @@ pub(crate) struct CompactionLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CompactionStep {
     Idle,
-    /// The gate wants the log compacted through `wanted`.
+    /// The state machine is being flushed. The gate wants the log compacted through `wanted`.
     Flushing {
         wanted: Option<LogIndex>,
     },
@@ -73,7 +73,8 @@ impl Compaction {
         }
     }
 
-    /// Compacts from half of `limit` on, and keeps at most a quarter for lagging members.
+    /// Sets the log's size limit. Compaction starts at half of `limit`, and keeps at most a quarter for lagging
+    /// members.
     pub(crate) fn set_limit(&mut self, limit: Option<u64>) {
         let configured = self.configured;
         let bytes = limit.unwrap_or(u64::MAX);
@@ -87,7 +88,7 @@ impl Compaction {
         };
     }
 
-    /// Whether a leader must refuse proposals. The rest of the limit is for the entries that are on their way.
+    /// Whether a leader must refuse proposals. The rest of the limit is for entries that are already in flight.
     pub(crate) fn is_nearly_full(&self, applied: LogIndex) -> bool {
         self.reaches(self.limit() - self.limit() / 8, applied, self.last)
     }
@@ -109,7 +110,7 @@ impl Compaction {
             || bytes <= self.bytes && bytes <= self.bytes_through(through).saturating_sub(self.bytes_through(after))
     }
 
-    /// The log ends at `last` now, and `bytes` of bodies came with the newest entries.
+    /// Records an append: the log now ends at `last`, and the new entries have `bytes` of bodies.
     pub(crate) fn appended(&mut self, last: LogIndex, bytes: u64) {
         self.last = last;
         self.bytes = self.bytes.saturating_add(bytes);
@@ -124,7 +125,8 @@ impl Compaction {
         }
     }
 
-    /// The entries from `from` on have left the log. A mark that is cut keeps its bytes, which aren't known by entry.
+    /// Records that the entries from `from` on were truncated. A mark that is cut keeps its bytes, since the sizes of
+    /// single entries aren't known.
     pub(crate) fn truncated(&mut self, from: LogIndex) {
         self.last = self.last.min(from.previous());
         let mut cut = 0;
@@ -167,7 +169,7 @@ impl Compaction {
         wants
     }
 
-    /// The last entry to drop now, so that a restart has little to replay. No member lacks it.
+    /// The last entry to drop now, so that a restart has little to replay. Every member holds that entry.
     pub(crate) fn early(&self, now: u64, reach: CompactionLimits) -> Option<LogIndex> {
         let through = reach.limit.min(reach.held_by_all);
         let is_long = (self.policy.entries_max / EARLY_SHARE).max(EARLY_ENTRIES_MIN) <= through.since(self.anchor)
@@ -193,12 +195,12 @@ impl Compaction {
         self.policy.entries_max < self.entries() || self.bytes > self.policy.bytes_max
     }
 
-    /// If the log exceeds its bounds: the last entry that the policy keeps for no member.
+    /// If the log exceeds its limits, returns the last entry that the policy doesn't keep for lagging members.
     pub(crate) fn excess(&self) -> Option<LogIndex> {
         self.is_exceeded().then(|| self.before_window())
     }
 
-    /// The state machine was flushed: returns the last entry to drop, if any.
+    /// Records that the state machine was flushed. Returns the last entry to drop, if any.
     pub(crate) fn flushed(&mut self, reach: CompactionLimits) -> Option<LogIndex> {
         let CompactionStep::Flushing { wanted } = self.step else { return None };
         let through = self.through(reach, wanted);
@@ -236,7 +238,7 @@ impl Compaction {
         if let CompactionStep::Compacting { through } = self.step { Some(through) } else { None }
     }
 
-    /// Ends the compaction under way before its goal.
+    /// Abandons the running compaction before it reaches its goal.
     pub(crate) const fn give_up(&mut self) {
         if self.goal().is_some() {
             self.step = CompactionStep::Idle;
@@ -261,12 +263,12 @@ impl Compaction {
             bytes = bytes.saturating_add(*marked);
             self.policy.bytes_kept < bytes
         };
-        // The newest mark stays, unless it would keep the log full.
+        // The entries of the newest mark are kept, unless they would keep the log full.
         let by_bytes = self.marks.iter().rev().skip(1).find(too_old).map_or(LogIndex::ZERO, |(index, _)| *index);
         by_entries.max(by_bytes)
     }
 
-    /// The log begins after `anchor` now.
+    /// Records that the log now begins after `anchor`.
     pub(crate) fn compacted(&mut self, anchor: LogIndex) {
         self.anchor = self.anchor.max(anchor);
         if !matches!(self.step, CompactionStep::Compacting { through } if self.anchor < through) {
@@ -277,7 +279,7 @@ impl Compaction {
         }
     }
 
-    /// The log begins anew after `anchor`. A compaction under way is forgotten.
+    /// Records that the log was reset to begin after `anchor`. Abandons a running compaction.
     pub(crate) fn reset(&mut self, anchor: LogIndex) {
         let Self { policy, limit, compacted_at, .. } = *self;
         *self = Self { policy, limit, compacted_at, ..Self::new(self.configured, anchor) };
@@ -301,20 +303,20 @@ impl Compaction {
     }
 }
 
-/// One step of a compaction on an idle log drops at most so much, or a single larger entry.
+/// One step of a compaction on an idle log drops at most this many bytes, or a single larger entry.
 pub(crate) const STEP_BYTES: u64 = 4 << 20;
 const STEP_ENTRIES: u64 = 8_192;
 
-/// What an entry takes in a log store beside its body, roughly. It limits the number of small entries.
+/// The approximate overhead of an entry in a log store, besides its body. It limits the number of small entries.
 const ENTRY_BYTES_MIN: u64 = 128;
 
 /// The limit of unapplied entries under a gate that sets none, unless the policy allows a longer log.
 const UNAPPLIED_BYTES_MIN: u64 = 512 << 20;
 
-/// The least number of marks up to `bytes_max`.
+/// The minimum number of marks in a log of `bytes_max` bytes.
 const MARKS: u64 = 64;
 
-/// A compaction must drop at least this fraction (one eighth) of the policy's bounds.
+/// A compaction must drop at least this fraction (one eighth) of the policy's limits.
 const WORTHWHILE: u64 = 8;
 
 /// An early compaction must drop this fraction of `entries_max`, or the bytes of one mark.
@@ -324,7 +326,7 @@ const EARLY_SHARE: u64 = 16;
 const EARLY_ENTRIES_MIN: u64 = 4_096;
 const EARLY_BYTES_MIN: u64 = 4 << 20;
 
-/// The least time from one compaction to an optional one, which limits the flushes under load.
+/// The minimum time from one compaction to an optional one, which limits the flushes under load.
 const PAUSE_TICKS: u64 = 1_000;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Whether a member keeps up with its duties, and what a leader concludes from the reports of the others.
+//! Health reports that members send to their leader, and the leader's conclusions from them.
 //!
 //! Consensus messages say only how much of the log a member has stored. A member can store every entry and still be
 //! unfit to lead, or about to run out of log space.
@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use blockraft_core::Status;
 use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 
-/// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
+/// The health report that a member sends to its leader. See
+/// [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MemberCondition {
@@ -29,11 +30,11 @@ pub struct MemberCondition {
     pub has_chosen_leader: bool,
 }
 
-/// What the handles and the loop tell each other about who should lead.
+/// Hints about which member should lead, shared between the handles and the loop.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LeadershipHints {
     pub(crate) priority: i32,
-    /// The target of the last explicit transfer, and the term that it keeps the role for.
+    /// The target of the last explicit leadership transfer, and the term for which it stays leader.
     pub(crate) leader: Option<(NodeId, Term)>,
     /// Set by the loop: whether another member has reported a different priority.
     pub(crate) priorities_differ: bool,
@@ -45,7 +46,7 @@ pub(crate) struct LeadershipHints {
 pub enum LagLimit {
     /// Three seconds, because the callers of all members wait for the leader's state machine.
     Standard,
-    /// So many ticks.
+    /// This number of ticks.
     Ticks(u64),
     /// The state machine is paused on purpose, and no other member waits for it. This time doesn't count later either.
     Unlimited,
@@ -63,9 +64,9 @@ pub(crate) struct ConditionReports {
 struct ConditionReport {
     tick: u64,
     condition: MemberCondition,
-    /// An entry that the member has applied and this one hasn't.
+    /// An entry that the reporting member has applied and the local member hasn't.
     lead: LogGap,
-    /// An entry that this member has applied and the other hasn't.
+    /// An entry that the local member has applied and the reporting member hasn't.
     lag: LogGap,
 }
 
@@ -88,7 +89,7 @@ impl ConditionReports {
         Self { tolerance, members: BTreeMap::new() }
     }
 
-    /// Takes a report that arrives when this member has applied `applied`.
+    /// Records a report from the member `from`. `applied` is the local applied index.
     pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: MemberCondition, applied: LogIndex) {
         let report = self.members.entry(from).or_default();
         report.tick = now;
@@ -101,7 +102,7 @@ impl ConditionReports {
         self.members.retain(|_, report| now < report.tick + self.tolerance);
     }
 
-    /// Forgets since when the other members have been ahead of this one.
+    /// Resets the timers that measure how long the other members have been ahead of this one.
     pub(crate) fn forget_leads(&mut self) {
         self.members.values_mut().for_each(|report| report.lead = LogGap::default());
     }
@@ -159,7 +160,7 @@ impl ConditionReports {
 
     /// Whether the leader with this `status` needs a member with a full log for its quorum.
     ///
-    /// Further commands would then be stuck in the log, and every membership change behind them.
+    /// Further commands would then be stuck in the log, and would block every later membership change.
     pub(crate) fn quorum_needs_full_log(&self, status: &Status, silence_max: u32) -> bool {
         let is_full = |node: &NodeId| self.members.get(node).is_some_and(|report| report.condition.is_log_full);
         let is_up = |node: &NodeId| status.progress.get(node).is_none_or(|peer| peer.silent_ticks < silence_max);

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_core::Config;
 
-/// Bounds of a [`Replica`](crate::Replica).
+/// The settings and limits of a [`Replica`](crate::Replica).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaOptions {
     /// The core's settings, in ticks.
@@ -16,7 +16,7 @@ pub struct ReplicaOptions {
     pub recent_bytes_max: u64,
     /// Durable entries kept in memory. Default 16,384.
     pub recent_entries_max: usize,
-    /// Bytes of bodies held back by the gate; an append beyond the bound is dropped, and sent again by the leader. A
+    /// Bytes of bodies held back by the gate; an append beyond this limit is dropped, and sent again by the leader. A
     /// single append always fits. Default 16 MiB.
     pub held_bytes_max: u64,
     /// Bytes of bodies handed to the state machine and not yet applied; further committed entries are read from the log
@@ -35,7 +35,7 @@ pub struct ReplicaOptions {
 /// A gate can also [suggest](crate::gate::AppendGate::compaction_suggested) a compaction that waits for lagging members,
 /// or [prefer a short log](crate::gate::AppendGate::prefers_short_log).
 ///
-/// A gate [without snapshots](crate::SnapshotSupport::Absent) keeps entries beyond these bounds.
+/// A gate [without snapshots](crate::SnapshotSupport::Absent) keeps entries beyond these limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionPolicy {
     /// Entries in the log. Default 100,000.
@@ -53,17 +53,18 @@ pub struct CompactionPolicy {
 /// Settings of a [`Driver`](crate::Driver).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DriverConfig {
-    /// Bounds of the replica.
+    /// The replica's settings and limits.
     pub replica: ReplicaOptions,
     /// The length of a tick. Default 10 ms.
     pub tick: Duration,
-    /// The most ticks that a pause of the loop counts for: a process that was stopped for a minute hasn't heard the
-    /// leader, but couldn't have. Default 3.
+    /// The maximum number of ticks that a pause of the loop counts for. A process that was suspended for a minute
+    /// couldn't receive heartbeats, so the pause says nothing about the leader. Default 3.
     pub ticks_per_pause_max: u32,
     /// Proposals in the queue or in the log and not yet applied; further callers wait. Default 4,096.
     pub proposals_max: usize,
-    /// Bytes of bodies of such proposals; further callers wait. A larger body is refused. Default 64 MiB, at most 4 GiB
-    /// - 1. The [outbox](crate::Outbox::body_bytes_max) may have a lower limit for one body.
+    /// The total body bytes of proposals that aren't applied yet; further callers wait. A larger body is refused.
+    /// Default 64 MiB, at most `u32::MAX`. The [outbox](crate::Outbox::body_bytes_max) may have a lower limit for one
+    /// body.
     pub proposal_bytes_max: u32,
     /// Bytes of bodies in peers' messages that wait for the loop; further messages are dropped, as by a network.
     /// Default 32 MiB.

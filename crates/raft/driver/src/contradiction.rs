@@ -1,10 +1,10 @@
-//! Two logs with different digests at the same position, and the check of the local log.
+//! Handles two logs with different digests at the same position, by verifying the local log.
 //!
 //! Only one leader fills a position (term and index), and only once. A leader with another digest there proves that one
 //! of the two logs is damaged or foreign. To find the wrong log, the local log is read back and hashed again from its
 //! compacted end, since a digest covers all earlier entries. Meanwhile nothing is acknowledged and nothing is
 //! truncated: the local entries may be the last copy of committed ones. Whatever the result, the member stops; if the
-//! local log is sound, only once the leader repeats the contradiction.
+//! local log is intact, only once the leader repeats the contradiction.
 
 use blockraft_types::{ChainDigest, LogIndex, NodeId, Position};
 use thiserror::Error;
@@ -31,11 +31,11 @@ pub enum LogCheckResult {
     /// The local log is wrong: the entry at `index` can't be read, or isn't as written. Replace the node.
     #[error("this log's entry {index} can't be read back as it was written")]
     Damaged {
-        /// The first wrong entry.
+        /// The first damaged entry.
         index: LogIndex,
     },
-    /// The log on disk has another digest than the process remembers: the memory was wrong. A restart reads the log
-    /// again.
+    /// The digest of the log on disk differs from the digest in memory, so the memory was wrong. A restart reads the
+    /// log again.
     #[error("the digest in memory differs from the one in the log on disk")]
     Misremembered,
     /// The local log is as written, as far as hashing tells, and so is the other log: no disk is the cause. Possible

@@ -8,11 +8,11 @@ use blockraft_types::{LogIndex, NodeId};
 pub(crate) struct Damage {
     /// The entries that have failed a read, each with the error.
     entries: BTreeMap<LogIndex, String>,
-    /// The followers of this leader whose next append needs such an entry.
+    /// The followers of this leader whose next append needs an unreadable entry.
     stranded: BTreeMap<NodeId, LogIndex>,
     /// The tick since which the log has been damaged.
     since: u64,
-    /// The failed reads since then.
+    /// The number of failed reads since the log has been damaged.
     failures: u32,
     next_read: u64,
     next_alarm: u64,
@@ -43,8 +43,8 @@ impl Damage {
 
     /// Where a read from `first` to `last` for the follower `to` must end, so that it includes no known damage.
     ///
-    /// `None` if `first` itself is damaged, which strands the follower. Errors can pass, so that entry is still read now
-    /// and then.
+    /// `None` if `first` itself is damaged, which strands the follower. Read errors can be transient, so that entry is
+    /// still read now and then.
     pub(crate) fn limit_read(&mut self, now: u64, to: NodeId, first: LogIndex, last: LogIndex) -> Option<LogIndex> {
         if self.entries.contains_key(&first) && now < self.next_read {
             self.stranded.insert(to, first);
@@ -90,5 +90,5 @@ impl Damage {
 const RETRY_TICKS: u64 = 20;
 const DOUBLINGS_MAX: u32 = 8;
 
-/// A minute.
+/// The minimum time between two alarms: a minute.
 const ALARM_TICKS: u64 = 6_000;

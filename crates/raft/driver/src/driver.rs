@@ -68,7 +68,7 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     /// Bytes of bodies in the log, by the last entry of each section, in order. If this is empty, the driver reads the
     /// log to measure it.
     pub log_sizes: Vec<(LogIndex, u64)>,
-    /// 8 random bytes of the operating system, fresh at every start, to keep the election timeouts of members apart.
+    /// 8 random bytes from the operating system, fresh at every start, to keep the election timeouts of members apart.
     pub seed: u64,
     /// The node's log.
     pub log: LogThread,
@@ -123,7 +123,7 @@ impl Driver {
 
     /// As [`start`](Self::start), but the loop itself applies committed entries, without the thread `apply`.
     ///
-    /// Saves a change of threads for each answer. Suits a state machine that applies in microseconds: while entries are
+    /// Saves a thread switch for each response. Suits a state machine that applies in microseconds: while entries are
     /// applied, the driver sends no heartbeat. [`LogThread::start_in_loop`] does the same for the log.
     ///
     /// # Errors
@@ -147,7 +147,7 @@ impl Driver {
         Ok(DriverHandle::new(shared))
     }
 
-    /// Restores the member, and returns a loop before its first turn.
+    /// Restores the member, and returns a loop that hasn't run yet.
     fn assemble<SM: StateMachine, G: AppendGate>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
@@ -228,8 +228,8 @@ impl Driver {
             tick: 0,
             leaving: None,
             contradicted: None,
-            // Without the term: a field that is recorded again appears beside the old value, in every later line of the
-            // node.
+            // The span omits the term: a field that is recorded again appears beside its old value, in every later log
+            // line of the node.
             span: info_span!("raft", node = node.0, group = group.0),
         };
         Ok((raft, apply))
@@ -253,14 +253,14 @@ struct DriverLoop<O, G: AppendGate> {
     shared: Arc<DriverShared<O, G::Event>>,
     now: fn() -> Instant,
     clock: TickClock,
-    /// Empty between turns, and kept for its capacity.
+    /// A reused buffer, which is empty between iterations of the loop.
     effects: Vec<Effect>,
     log: LogThread,
     client: Arc<dyn LogClient>,
     outbox: Arc<dyn Outbox>,
-    /// Callers whose proposals the core has not answered yet.
+    /// Callers whose proposals the core has neither accepted nor refused yet.
     entering: SortedQueueMap<ProposalTicket, ProposalResponder<O>>,
-    /// Callers that wait for a read index; all reads of one turn share a ticket.
+    /// Callers that wait for a read index; all reads of one loop iteration share a ticket.
     reads: BTreeMap<ReadTicket, Vec<ReadResponder>>,
     /// Callers that asked for a membership change.
     changes: BTreeMap<ChangeTicket, ChangeResponder>,
@@ -268,14 +268,14 @@ struct DriverLoop<O, G: AppendGate> {
     tick: u64,
     /// The tick at which a shutdown stops waiting for another leader.
     leaving: Option<u64>,
-    /// Set when another member's log contradicts the local log: the present turn is the last.
+    /// Set when another member's log contradicts the local log: the loop exits after the current iteration.
     contradicted: Option<StopReason>,
     span: Span,
 }
 
 type ReadResponder = oneshot::Sender<Result<LogIndex, ReadError>>;
 
-/// Runs the loop on the present thread until the end.
+/// Runs the loop on the current thread until the driver stops.
 fn run<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread) {
     let turned = catch_unwind(AssertUnwindSafe(|| {
         let _entered = raft.span.clone().entered();
@@ -294,13 +294,13 @@ fn run<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread) {
     end(raft, apply, turned.unwrap_or(PANICKED));
 }
 
-/// Answers all remaining callers and publishes `reason`. After a panic, the loop's state has no other use.
+/// Responds to all remaining callers and publishes `reason`. After a panic, the loop's state has no other use.
 fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, reason: StopReason) {
     let shared = Arc::clone(&raft.shared);
     let _entered = raft.span.clone().entered();
     raft.log.unregister(shared.group);
-    // A proposal without an answer of the core never left this thread. After a panic in the middle of a turn the
-    // outcome is unknown.
+    // A proposal that the core has neither accepted nor refused never left this thread. After a panic in the middle of
+    // an iteration, its outcome is unknown.
     let stop_error = match reason {
         StopReason::Panicked { .. } => ProposeError::Unknown { reason: Unknown::Stopped },
         _ => ProposeError::Stopped,
@@ -335,7 +335,8 @@ fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, r
 }
 
 impl<O: Send, G: AppendGate> DriverLoop<O, G> {
-    /// Feeds `items` to the replica and performs the effects. Breaks with the reason to stop.
+    /// One iteration of the loop: feeds `items` to the replica and performs the effects. Breaks with the reason to
+    /// stop.
     fn turn(&mut self, items: &mut VecDeque<InboxItem<O, G::Event>>, apply: &ApplyThread) -> ControlFlow<StopReason> {
         let mut reads = Vec::new();
         let mut failure = None;
@@ -572,7 +573,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         }
     }
 
-    /// Whether the member may stop: it doesn't lead, or has reached the deadline, which is at once without a successor.
+    /// Whether the member may stop: it doesn't lead, or the handover deadline has passed. Without a successor, the
+    /// deadline passes at once.
     fn has_left(&self) -> bool {
         self.leaving.is_some_and(|deadline| self.tick >= deadline || self.replica.role().role != Role::Leader)
     }

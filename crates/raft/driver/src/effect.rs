@@ -24,9 +24,9 @@ pub enum Effect {
         /// The bodies of the entries.
         bodies: Vec<Bytes>,
     },
-    /// Make the batch durable, after all earlier batches; answer [`Persisted`](crate::Event::Persisted).
+    /// Make the batch durable, after all earlier batches; respond with [`Persisted`](crate::Event::Persisted).
     Persist(Batch),
-    /// Let the state machine take the snapshot at `anchor`, after applying all earlier entries; answer
+    /// Let the state machine install the snapshot at `anchor`, after applying all earlier entries; respond with
     /// [`Installed`](crate::Event::Installed).
     Install {
         /// The last entry covered by the snapshot.
@@ -35,13 +35,13 @@ pub enum Effect {
     /// Drop all entries of the log and let the log begin after `anchor`, after all earlier batches. The next effect for
     /// the log is a batch whose receipt also confirms the reset.
     Reset {
-        /// The new beginning.
+        /// The new start of the log.
         anchor: Anchor,
     },
-    /// Read entries back, for a follower that is far behind or to check the local log; answer
+    /// Read entries back, for a follower that is far behind or to check the local log; respond with
     /// [`EntriesRead`](crate::Event::EntriesRead).
     ReadEntries {
-        /// The number of the read.
+        /// The id of the read request.
         request: RangeRead,
         /// The first entry.
         first: LogIndex,
@@ -50,10 +50,10 @@ pub enum Effect {
         /// As in [`LogReader::entries`](blockraft_log::LogReader::entries).
         bytes_max: u64,
     },
-    /// Apply the entries after all earlier ones; answer [`Applied`](crate::Event::Applied), where a single answer may
-    /// cover several ranges.
+    /// Apply the entries after all earlier ones; respond with [`Applied`](crate::Event::Applied), where a single event
+    /// may cover several ranges.
     Apply(ApplyRange),
-    /// The proposal is in the log; the outcome is open until an entry is applied at the same index.
+    /// The proposal is in the log; the outcome is undecided until an entry is applied at the same index.
     Accepted {
         /// The proposal.
         ticket: ProposalTicket,
@@ -64,12 +64,12 @@ pub enum Effect {
     Refused {
         /// The proposal.
         ticket: ProposalTicket,
-        /// Why.
+        /// Why the proposal was refused.
         reason: NotProposed,
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
-    /// The read is linearizable once `index` is applied, here or wherever the read is answered.
+    /// The read is linearizable once `index` is applied, here or wherever the read is served.
     ReadSafe {
         /// The read.
         ticket: ReadTicket,
@@ -80,18 +80,18 @@ pub enum Effect {
     ReadRefused {
         /// The read.
         ticket: ReadTicket,
-        /// Why.
+        /// Why the read was refused.
         reason: ReadRefusal,
     },
     /// Role, term or leader changed.
     RoleChanged(RoleStatus),
     /// The outcome of a requested membership change.
     ChangeResponse(ChangeResponse),
-    /// A new configuration is in force, or the present one was committed: connect to the members.
+    /// A new configuration is active, or the active one was committed: connect to the members.
     MembershipChanged(ActiveMembership),
-    /// Flush the state machine; answer [`Flushed`](crate::Event::Flushed).
+    /// Flush the state machine; respond with [`Flushed`](crate::Event::Flushed).
     Flush,
-    /// Compact the log, synced; answer [`Compacted`](crate::Event::Compacted) or
+    /// Compact the log and sync it; respond with [`Compacted`](crate::Event::Compacted) or
     /// [`CompactionRefused`](crate::Event::CompactionRefused).
     Compact {
         /// The last entry to drop.
@@ -101,7 +101,7 @@ pub enum Effect {
     Recovered(LostTail),
     /// The local log contradicts another member's log: stop, and report the contradiction.
     Contradicted(LogContradiction),
-    /// An operator should know.
+    /// Report this alarm to the operator.
     Alarm(Alarm),
 }
 
@@ -116,7 +116,7 @@ pub struct ApplyRange {
     pub entries: Option<Vec<Entry>>,
 }
 
-/// The number of a read of log entries.
+/// The id of a request to read log entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RangeRead(pub u64);
 
@@ -146,14 +146,14 @@ pub enum Alarm {
         /// The error.
         what: String,
     },
-    /// A compaction has met a damaged entry. A later one drops it.
+    /// A compaction found a damaged entry. A later compaction drops the entry.
     UnreadableEntry {
         /// The entry.
         index: LogIndex,
         /// The error.
         what: String,
     },
-    /// The oldest persist batch has been under way for at least the longest election timeout.
+    /// The oldest persist batch has been in flight for at least the longest election timeout.
     PersistStalled,
     /// The leader asks another voter to lead, because its gate is obstructed, its log stays full or is damaged, or its
     /// state machine is far behind that voter's.
@@ -167,7 +167,7 @@ pub enum Alarm {
         /// The entry.
         index: LogIndex,
     },
-    /// The log exceeds its bounds, because a member lags and the gate has no snapshots.
+    /// The log exceeds its limits, because a member lags and the gate has no snapshots.
     LogKeptForMember {
         /// The first entry that some member may lack.
         index: LogIndex,

@@ -1,4 +1,4 @@
-//! The events that a replica takes.
+//! The events that a replica handles.
 
 use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket};
 use blockraft_log::Anchor;
@@ -21,32 +21,32 @@ pub enum Event<E> {
         /// The bodies of an append's entries, one for each head.
         bodies: Vec<Bytes>,
     },
-    /// A message to a peer was dropped before leaving.
+    /// A message to a peer was dropped before it was sent.
     Undelivered {
         /// The peer.
         to: NodeId,
     },
-    /// A command for the log. The answer is [`Accepted`](crate::Effect::Accepted) or
+    /// A command for the log. The response is [`Accepted`](crate::Effect::Accepted) or
     /// [`Refused`](crate::Effect::Refused), once.
     Propose {
-        /// The caller's name for the proposal, never used before.
+        /// The caller's id for the proposal, never used before.
         ticket: ProposalTicket,
         /// The only term in which the command may enter the log; `None` for any term.
         term: Option<Term>,
         /// The command.
         body: Bytes,
     },
-    /// A membership change. The answer is [`ChangeResponse`](crate::Effect::ChangeResponse), once.
+    /// A membership change. The response is [`ChangeResponse`](crate::Effect::ChangeResponse), once.
     ChangeMembership {
-        /// The caller's name for the change, never used before.
+        /// The caller's id for the change, never used before.
         ticket: ChangeTicket,
         /// The requested change.
         change: MembershipChange,
     },
-    /// A question for a read index. The answer is [`ReadSafe`](crate::Effect::ReadSafe) or
+    /// A request for a read index. The response is [`ReadSafe`](crate::Effect::ReadSafe) or
     /// [`ReadRefused`](crate::Effect::ReadRefused), once.
     Read {
-        /// The caller's name for the read, never used before.
+        /// The caller's id for the read, never used before.
         ticket: ReadTicket,
     },
     /// Hand leadership over, if this member leads.
@@ -58,7 +58,7 @@ pub enum Event<E> {
     Persisted(PersistReceipt),
     /// Requested entries were read, or couldn't be.
     EntriesRead {
-        /// The number of the read.
+        /// The id of the read request.
         request: RangeRead,
         /// The result of the read.
         result: RangeResult,
@@ -73,14 +73,14 @@ pub enum Event<E> {
         /// The last durable entry.
         index: LogIndex,
     },
-    /// The state machine has taken a snapshot, durably.
+    /// The state machine has durably installed a snapshot.
     Installed {
         /// The last entry covered by the snapshot.
         anchor: Anchor,
     },
-    /// The log was compacted, synced.
+    /// The log was compacted and synced.
     Compacted {
-        /// The new beginning of the log.
+        /// The new start of the log.
         anchor: Anchor,
     },
     /// The log wasn't compacted, because the last entry to drop is damaged.

@@ -1,32 +1,31 @@
-//! Forced recovery: one member goes on alone after a majority of the voters is lost for ever.
+//! Forced recovery: one member continues alone after a majority of the voters is permanently lost.
 //!
 //! Without a majority no leader can be elected and no entry committed, and rightly so: the lost voters may have
-//! committed entries that no survivor knows. No algorithm can decide to go on regardless. An operator decides, offline,
-//! on the log of one stopped member: the *survivor*. The lost members must never come back, and entries that only lost
-//! members held are gone.
+//! committed entries that no survivor knows. No algorithm can decide to continue regardless. An operator decides,
+//! offline, on the log of one stopped member: the *survivor*. The lost members must never come back, and entries that
+//! only lost members held are gone.
 //!
 //! # What is written
 //!
 //! One entry at the end of the survivor's log, in one batch with the matching hard state: a configuration in which the
 //! survivor is the only voter and all other members are removed for ever. The entry looks as if the survivor had
 //! appended it as the leader of a term of its own, [`TERMS_AHEAD`] beyond every term that the survivor has seen. The
-//! batch is written whole or not at all: a recovery repeated after a power cut finds the work done, or begins from the
-//! same log.
+//! batch is written atomically: a recovery repeated after a power cut finds the work done, or begins from the same log.
 //!
-//! # Why the recovery is sound, if the operator is right
+//! # Why the recovery is safe, if the operator is right
 //!
 //! 1. *Log matching* (Raft paper, section 5.3) requires that no two different entries share a position. No other leader
 //!    had the entry's term: at one election every 150 ms, the lost voters would have needed almost five years to get so
 //!    far.
 //! 2. *One leader per term.* A configuration counts from the moment of the append. From the next start on, every quorum
 //!    is the survivor alone, and the survivor has voted for itself in the entry's term. The survivor is elected in the
-//!    following term, and commits an entry of that term before answering any client (5.4.2). With that entry, the whole
-//!    log before it is committed.
+//!    following term, and commits an entry of that term before responding to any client (5.4.2). With that entry, the
+//!    whole log before it is committed.
 //! 3. *Leader completeness* holds from this log on: members added later get the log from the survivor. The property
 //!    doesn't hold for entries that the lost members had committed and the survivor lacks. Those entries are lost.
-//! 4. *A lost tail* of the survivor itself is made good by the new entry, whose term is later than any term in which
-//!    the survivor acknowledged the missing entries. All members that could have counted such acknowledgements are
-//!    lost, so the acknowledgements are lost as well.
+//! 4. *A lost tail* of the survivor itself is compensated for by the new entry, whose term is later than any term in
+//!    which the survivor acknowledged the missing entries. All members that could have counted such acknowledgements
+//!    are lost, so the acknowledgements are lost as well.
 //!
 //! All entries of the survivor stay, although some may never have been committed: a lost leader may have acknowledged
 //! any of them. So a command that a client believed to have failed may turn out to be executed.
@@ -58,7 +57,7 @@ use thiserror::Error;
 pub struct SurvivorState {
     /// The member.
     pub node: NodeId,
-    /// The member's data directory.
+    /// The incarnation, which identifies the member's data directory.
     pub incarnation: Incarnation,
     /// The member's term and vote.
     pub hard_state: HardState,
@@ -66,7 +65,7 @@ pub struct SurvivorState {
     pub last: Position,
     /// The last entry known to be committed. Later entries may be committed as well: no record says how many.
     pub committed: LogIndex,
-    /// The lost end of the log, if the log knows of a loss.
+    /// The lost tail of the log, if the log has detected a loss.
     pub lost_tail: Option<LostTail>,
     /// The state machine's position, if the log lacks that entry.
     beyond_log: Option<Position>,
@@ -81,40 +80,40 @@ pub struct SurvivorState {
 /// The result of planning a forced recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecoveryPlan {
-    /// The survivor already votes alone, and the members named as lost are removed.
+    /// The survivor is already the only voter, and the members named as lost are removed.
     AlreadySo,
     /// The batch has to be appended.
     Append(Box<RecoveryBatch>),
 }
 
-/// The batch that lets a survivor go on alone.
+/// The batch that lets a survivor continue alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryBatch {
     /// The survivor's term and vote from then on.
     pub hard_state: HardState,
-    /// The configuration of the survivor alone.
+    /// The configuration entry in which the survivor is the only member.
     pub entry: Entry,
     /// The removed members: all members named as lost, and all others but the survivor.
     pub removed: BTreeSet<NodeId>,
 }
 
-/// Why a member can't go on alone.
+/// Why a member can't continue alone.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RecoveryRefusal {
-    /// The configuration in force doesn't name this member, so the group can't go on from its log.
+    /// The active configuration doesn't name this member, so the group can't continue from its log.
     #[error("node {node} is not a member of the group, according to its own log")]
     NotAMember {
         /// The member.
         node: NodeId,
     },
-    /// The configuration in force names the member with another data directory.
+    /// The active configuration names the member with another data directory.
     #[error("the members have recorded a different data directory for node {node}")]
     OtherIncarnation {
         /// The member.
         node: NodeId,
     },
-    /// The survivor can't be lost, unless it is the only member.
+    /// The survivor was named as lost, which is allowed only if it is the only member.
     #[error("node {node} is the survivor: it can't be lost")]
     SurvivorLost {
         /// The survivor.
@@ -144,7 +143,7 @@ pub enum RecoveryRefusal {
         /// The remaining voters whose logs have lost no entries.
         voters: BTreeSet<NodeId>,
     },
-    /// The survivor's log lost its end, and other voters may still hold the lost entries.
+    /// The survivor's log lost its tail, and other voters may still hold the lost entries.
     #[error(
         "the log of node {node} lost its last entries, which the voters {} may have: compare all data directories first. If \
          one of those voters is furthest ahead, recover it, and name node {node} as lost; if only node {node} is, name them as \
@@ -211,13 +210,13 @@ impl SurvivorState {
         self.beyond_log.unwrap_or(self.last)
     }
 
-    /// The configuration in force: the newest, committed or not.
+    /// The active configuration: the newest, committed or not.
     #[must_use]
     pub fn membership(&self) -> &Membership {
         self.later_memberships.last().unwrap_or(&self.committed_membership)
     }
 
-    /// Plans to go on with this member alone, after an operator declared the members `lost` gone for ever.
+    /// Plans to continue with this member alone, after an operator declared the members `lost` permanently gone.
     ///
     /// The set may contain members unknown to the survivor, added during its absence. A group's only member may name
     /// itself, if it continues from an old copy of its data.
@@ -274,7 +273,7 @@ impl SurvivorState {
         Ok(())
     }
 
-    /// Checks that the remaining voters can't elect a leader. A survivor whose log lost its end gives no vote, so it
+    /// Checks that the remaining voters can't elect a leader. A survivor whose log lost its tail doesn't vote, so it
     /// doesn't count, and no remaining voter may be able to hold the lost entries.
     fn check_need(&self, lost: &BTreeSet<NodeId>) -> Result<(), RecoveryRefusal> {
         let bereft = self.lost_tail.map(|_| self.node);
@@ -294,7 +293,7 @@ impl SurvivorState {
         }
     }
 
-    /// The configuration of the survivor alone, and the removed members.
+    /// Returns the configuration in which the survivor is the only member, and the removed members.
     fn alone(&self, lost: &BTreeSet<NodeId>) -> (Membership, BTreeSet<NodeId>) {
         // Members of uncommitted configurations are removed as well: their ids were assigned, so no other node may get
         // them.
@@ -304,7 +303,8 @@ impl SurvivorState {
         let active_membership = self.membership();
         let addresses = active_membership.addresses.iter().filter(|(node, _)| **node == self.node);
         // An ordinary change that leaves the survivor alone ends with the same configuration, and the leader then sends
-        // its log to the removed members, to tell them of the change. An extra used-up id makes the difference.
+        // its log to the removed members, to tell them of the change. Consuming an extra node id makes a forced
+        // recovery distinguishable from such a change.
         let looks_ordinary = !removed.is_empty() && active_membership.voters.keys().eq([&self.node]);
         let unused = self.memberships().map(Membership::next_id).max().filter(|_| looks_ordinary);
         let membership = Membership {

@@ -1,4 +1,4 @@
-//! The route of a batch of commands to the leader, and the leader's answer.
+//! The route of a batch of commands to the leader, and the leader's response.
 //!
 //! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
 //! therefore never proposed after its sender has given up.
@@ -41,7 +41,7 @@ impl ForwardRoute {
     }
 }
 
-/// The answer to a forwarded batch whose proposal ended with `error`.
+/// The response to a forwarded batch whose proposal failed with `error`.
 #[must_use]
 pub fn forward_result_of(error: ProposeError) -> ForwardResult {
     match error {

@@ -37,7 +37,7 @@ pub trait AppendGate: Send + 'static {
 
     /// Whether a proposal of this member may enter the log.
     ///
-    /// The gate takes a lease with [`Admission::Enter`], and for a waiting proposal on its release.
+    /// The gate takes a lease with [`Admission::Enter`], or, for a waiting proposal, when it releases the proposal.
     fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission;
 
     /// Handles an [`Event`](Self::Event).
@@ -46,7 +46,7 @@ pub trait AppendGate: Send + 'static {
     /// Handles a tick.
     fn tick(&mut self) -> GateChanges;
 
-    /// Observes an event of the log or of its surroundings.
+    /// Observes an event about the log, snapshots, leadership or peers.
     fn observe(&mut self, event: LogEvent<'_>);
 
     /// The last entry that the gate doesn't need any more: the log may be compacted through this entry.
@@ -92,7 +92,8 @@ pub trait AppendGate: Send + 'static {
         None
     }
 
-    /// Whether the store of payloads is full; never, by default. Held entries then give way to an offered snapshot.
+    /// Whether the payload store is full; false by default. If it is full, held entries are dropped in favour of an
+    /// offered snapshot.
     fn lacks_space(&self) -> bool {
         false
     }
@@ -110,7 +111,7 @@ pub trait AppendGate: Send + 'static {
         LagLimit::Standard
     }
 
-    /// Whether the gate answers [`LogEvent::SnapshotWanted`]. Read once, at the start.
+    /// Whether the gate responds to [`LogEvent::SnapshotWanted`]. Read once, at the start.
     ///
     /// **A gate without snapshots must say so**, also one that wraps [`OpenGate`]. Otherwise compaction drops entries
     /// that lagging members need, and configurations that a restart needs.
@@ -135,8 +136,8 @@ pub enum SnapshotSupport {
     /// The gate provides snapshots, and the program stores the configuration with its state.
     Provided,
     /// The log keeps every entry that a member lacks, however long it grows. Under a [`Driver`](crate::Driver) it also
-    /// keeps all entries from the first change of members on, unless the state machine
-    /// [stores the configuration](crate::StateMachine::stored_membership).
+    /// keeps all entries from the first membership change on, unless the state machine [stores the
+    /// configuration](crate::StateMachine::stored_membership).
     Absent,
     /// The log is compacted as with snapshots. The driver warns of a configuration that isn't known to be stored.
     Unknown,
@@ -145,11 +146,11 @@ pub enum SnapshotSupport {
 /// Whether a proposal may enter the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
-    /// Now.
+    /// The proposal enters now.
     Enter,
-    /// Later: the gate releases or refuses the proposal with [`GateChanges`].
+    /// The proposal waits until the gate releases or refuses it with [`GateChanges`].
     Wait,
-    /// Not at all.
+    /// The proposal is refused.
     Refuse(GateRefusal),
 }
 
@@ -159,7 +160,7 @@ pub enum GateRefusal {
     /// The same proposal may be admitted later.
     #[error("temporarily refused: {0}")]
     Later(&'static str),
-    /// The same proposal may be admitted once its payloads have room.
+    /// The same proposal may be admitted once there is free space for its payloads.
     #[error("not enough space for the entry's payloads")]
     NoSpace,
     /// The proposal is never admitted.
@@ -182,17 +183,17 @@ pub struct GateChanges {
     pub snapshot: Option<Snapshot>,
 }
 
-/// Whether held appends are worth another question.
+/// Whether the driver should ask the gate again about held appends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HeldChange {
-    /// The answer would be the same.
+    /// The gate's decision would be the same.
     #[default]
     Unchanged,
     /// Ask again.
     Recheck,
 }
 
-/// An event of the log or of its surroundings, for a gate that keeps leases and fetches missing payloads.
+/// An event about the log, snapshots, leadership or peers, for a gate that keeps leases and fetches missing payloads.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum LogEvent<'a> {
@@ -201,7 +202,7 @@ pub enum LogEvent<'a> {
         /// The entries, contiguous.
         entries: &'a [Entry],
     },
-    /// The entries, held back or admitted, don't enter after all, because of another leader, a repetition or an
+    /// The entries, held back or admitted, don't enter after all, because of another leader, a duplicate or an
     /// overflow. Admitted leases end; an entry that is in the log already keeps its appended lease.
     Dropped {
         /// The entries, contiguous.
@@ -229,7 +230,7 @@ pub enum LogEvent<'a> {
         /// The last applied entry.
         through: LogIndex,
     },
-    /// The log was compacted, synced: entries up to here don't need their payloads any more.
+    /// The log was compacted and synced: entries up to here don't need their payloads any more.
     Compacted {
         /// The last dropped entry.
         through: LogIndex,
@@ -239,10 +240,11 @@ pub enum LogEvent<'a> {
     /// The leader can't send the entries that the local log lacks. Get a snapshot, from any member, and report the
     /// snapshot with [`GateChanges::snapshot`]. Repeated with every heartbeat until the log covers the offer.
     SnapshotWanted(SnapshotOffer),
-    /// A snapshot of the gate is of no use: the log covers the snapshot by now.
+    /// A snapshot that the gate provided is no longer needed: the log covers it by now.
     SnapshotUnneeded(Position),
-    /// A snapshot of the gate is the state machine's durable state now: the replaced state and all entries up to the
-    /// snapshot's position don't need their payloads any more. Later entries were `Truncated` when the log began anew.
+    /// A snapshot that the gate provided is the state machine's durable state now: the replaced state and all entries
+    /// up to the snapshot's position don't need their payloads any more. Later entries were `Truncated` when the log
+    /// was reset.
     SnapshotInstalled(Position),
     /// An admitted proposal is in the log, after the `Appended` of its entry: from now on the lease is that of the
     /// entry.
@@ -265,7 +267,7 @@ pub enum LogEvent<'a> {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// Another configuration is in force.
+    /// Another configuration has become active.
     Membership(&'a Membership),
     /// The transport has a connection to the peer.
     PeerConnected(NodeId),
@@ -275,7 +277,7 @@ pub enum LogEvent<'a> {
 
 /// Admits every entry at once, for state machines whose entries need no payloads.
 ///
-/// It has [no snapshots](SnapshotSupport::Absent): the logs grow while a member is away, and a member that is added
+/// It has [no snapshots](SnapshotSupport::Absent): the logs grow while a member is down, and a member that is added
 /// after a compaction can't catch up. The driver warns of both. `RaftNode` of `blockraft-raft` has neither limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OpenGate;

@@ -61,11 +61,11 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Proposes `body` as one entry, and resolves when the entry is committed and applied on this member.
     ///
-    /// Waits while the queue is full ([`DriverConfig`](crate::DriverConfig) has the bounds). Proposals that a task
+    /// Waits while the queue is full ([`DriverConfig`](crate::DriverConfig) has the limits). Proposals that a task
     /// awaits one after the other keep that order in the log; concurrent proposals may enter in any order.
     ///
-    /// Dropping the future withdraws a proposal that still waits for room. After that, the entry may be committed all
-    /// the same, without an answer.
+    /// Dropping the future withdraws a proposal that still waits for capacity. After that, the entry may be committed
+    /// all the same, without a response.
     ///
     /// # Errors
     ///
@@ -120,7 +120,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// # Errors
     ///
-    /// [`NotProposed::Full`] when there is no room; otherwise, and later, as `propose`.
+    /// [`NotProposed::Full`] when the queue is full; otherwise, and later, as `propose`.
     pub fn try_propose(
         &self,
         body: Bytes,
@@ -139,7 +139,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         })
     }
 
-    /// Requests another configuration, and resolves when the change was begun, was refused, or had been made before.
+    /// Requests another configuration, and resolves when the change was started, was refused, or had been made before.
     ///
     /// A change is finished by this leader or a later one, or given up: watch [`memberships`](Self::memberships). Only
     /// a leader can begin a change. Safe to repeat; dropping the future changes nothing.
@@ -163,7 +163,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// [`change_membership`](Self::change_membership) requests other changes.
     ///
     /// `based_on` is the index of the committed configuration that the caller has seen in
-    /// [`memberships`](Self::memberships). The request is refused if another one is in force.
+    /// [`memberships`](Self::memberships). The request is refused if another one is active.
     ///
     /// # Errors
     ///
@@ -177,7 +177,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         response.await.unwrap_or(Err(ChangeError::Stopped))
     }
 
-    /// The configuration in force on this member, to be watched.
+    /// Watches this member's active configuration.
     ///
     /// Only the newest value is kept.
     #[must_use]
@@ -185,10 +185,11 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.membership.subscribe()
     }
 
-    /// Returns an index: a read after applying the entry there sees all entries committed before the call (thesis 6.4).
+    /// Returns a read index: a read that runs after this index is applied sees all entries committed before the call
+    /// (thesis 6.4).
     ///
     /// Waiting calls share one round of confirmation, which begins after the last of the calls. Only a leader can
-    /// confirm an index: other members answer at once with the leader, if known. Dropping the future changes nothing.
+    /// confirm an index: other members respond at once with the leader, if known. Dropping the future changes nothing.
     ///
     /// # Errors
     ///
@@ -199,7 +200,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// As [`read_index`](Self::read_index), for a follower's read, with the follower's state if known.
     ///
-    /// The follower must have taken that state after the read began. The answer needs no round of confirmation if the
+    /// The follower must have taken that state after the read began. The response needs no round of confirmation if the
     /// follower is in the leader's term, has applied all committed entries, and forms a quorum with the leader.
     ///
     /// # Errors
@@ -240,7 +241,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Sends an event to the gate.
     ///
-    /// The queue has no bound for such events: the sender must bound them. For what peers send, see
+    /// The queue has no limit for such events, so the sender must limit them. For data from peers, see
     /// [`gate_message`](Self::gate_message) and [`gate_payload`](Self::gate_payload).
     ///
     /// # Errors
@@ -274,7 +275,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         if self.shared.inbox.push_gate_message(event, bytes) { SendOutcome::Queued } else { SendOutcome::Dropped }
     }
 
-    /// Sends a peer's payload of `bytes` bytes to the gate, once there is room.
+    /// Sends a peer's payload of `bytes` bytes to the gate, once the queue has capacity.
     ///
     /// A caller that reads no further payload meanwhile slows the sender down.
     ///
@@ -285,10 +286,10 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         if self.shared.inbox.push_gate_payload(event, bytes).await { Ok(()) } else { Err(Stopped) }
     }
 
-    /// Hands in an event or a frame from [`Transport::receive`](blockraft_transport::Transport::receive).
+    /// Delivers an event or a frame from [`Transport::receive`](blockraft_transport::Transport::receive).
     ///
-    /// Drops what comes from another incarnation than the configuration names: a node that lost its data must not vote.
-    /// Takes only consensus messages of this group, so groups that share a transport each get a clone.
+    /// Drops input from an incarnation other than the one that the configuration names: a node that lost its data must
+    /// not vote. Takes only consensus messages of this group, so groups that share a transport each get a clone.
     ///
     /// Never waits. Returns [`SendOutcome::Queued`] if anything was taken.
     pub fn deliver(&self, incoming: Incoming) -> SendOutcome {
@@ -315,7 +316,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
-    /// This member's condition, to be watched. The value is at most a tick old, but only its flags wake a receiver.
+    /// Watches this member's condition. The value is at most a tick old, but only its flags wake a receiver.
     ///
     /// Send it to the leader twice a second and after each change, for [`take_condition`](Self::take_condition).
     #[must_use]
@@ -323,7 +324,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.condition.subscribe()
     }
 
-    /// Takes the [condition](Self::condition) of `peer`, which counts for three seconds. Never waits.
+    /// Records the [condition](Self::condition) of `peer`, which is valid for three seconds. Never waits.
     ///
     /// A leader whose state machine stays three seconds behind a voter's hands over to that voter. It avoids successors
     /// that lag or are obstructed, and refuses proposals while its quorum depends on a full log.
@@ -375,13 +376,13 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.status.borrow().clone()
     }
 
-    /// The member's state, to be watched: a new value for each tick with a change.
+    /// Watches the member's status, which is updated at each tick with a change.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<DriverStatus> {
         self.shared.status.subscribe()
     }
 
-    /// Role, term and leader, to be watched.
+    /// Watches the role, term and leader.
     ///
     /// Only the newest value is kept. A new term is published before this member sends a vote in that term.
     #[must_use]
@@ -389,28 +390,28 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.role.subscribe()
     }
 
-    /// Stops the driver, and resolves when the driver's threads have ended.
+    /// Stops the driver, and resolves when the driver's threads have exited.
     ///
     /// A leader hands over first, for a bounded time, and takes no proposals meanwhile; the state machine is flushed.
     /// Committed entries that it hasn't begun to apply after two seconds are left to the next start.
     /// Dropping the future doesn't cancel the shutdown.
     pub fn shutdown(&self) -> impl Future<Output = StopReason> + Send + use<SM, G> {
-        // The driver may have ended already.
+        // The driver may have stopped already.
         let _ = self.shared.inbox.push(InboxItem::Shutdown);
         self.stopped()
     }
 
     /// Stops the driver at once with [`StopReason::GateFailed`], for a gate whose storage has failed: a member that
-    /// can't keep payloads must not go on leading.
+    /// can't keep payloads must not continue to lead.
     pub fn fail_gate(&self, source: Arc<dyn core::error::Error + Send + Sync>) {
-        // The driver may have ended already.
+        // The driver may have stopped already.
         let _ = self.shared.inbox.push(InboxItem::Failed(StopReason::GateFailed { source }));
     }
 
     /// Stops the driver at once with [`StopReason::MemberUnfit`], without a handover, for a member that can't be
     /// trusted with a vote.
     pub fn fail_member(&self, source: Arc<dyn core::error::Error + Send + Sync>) {
-        // The driver may have ended already.
+        // The driver may have stopped already.
         let _ = self.shared.inbox.push(InboxItem::Failed(StopReason::MemberUnfit { source }));
     }
 
@@ -455,15 +456,15 @@ pub(crate) struct DriverShared<O, E> {
     pub(crate) unfit: Mutex<Vec<NodeId>>,
     pub(crate) choice: Mutex<LeadershipHints>,
     pub(crate) applied: watch::Sender<ApplyProgress>,
-    /// Set at the end of the loop: the time from which queued entries are left to the next start.
+    /// Set when the loop exits: the time from which queued entries are left to the next start.
     pub(crate) apply_deadline: OnceLock<Instant>,
     pub(crate) stop: watch::Sender<Option<StopReason>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl<O, E> RefUnwindSafe for DriverShared<O, E> {}
 
-/// How much may be proposed and not yet applied.
+/// Limits the number and size of proposals that aren't applied yet.
 #[derive(Debug)]
 pub(crate) struct ProposalCapacity {
     pub(crate) proposals: Arc<Semaphore>,
@@ -472,10 +473,10 @@ pub(crate) struct ProposalCapacity {
     pub(crate) bytes_max: u32,
 }
 
-/// How far the state machine is.
+/// The state machine's applied index, and whether it still runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyProgress {
-    /// The state machine has applied this entry and goes on.
+    /// The state machine has applied this entry and is still running.
     Running(LogIndex),
     /// The state machine has applied this entry and stopped.
     Ended(LogIndex),
@@ -562,7 +563,7 @@ impl<O, E> DriverShared<O, E> {
 type ProposalReceiver<O> = oneshot::Receiver<Result<CommittedProposal<O>, ProposeError>>;
 
 async fn outcome<O>(response: ProposalReceiver<O>) -> Result<CommittedProposal<O>, ProposeError> {
-    // Only a panic of the loop drops a promise without an answer, and the panic may have come at any moment.
+    // Only a panic of the loop drops a responder without a response, and the panic may have come at any moment.
     response.await.unwrap_or(Err(ProposeError::Unknown { reason: Unknown::Stopped }))
 }
 

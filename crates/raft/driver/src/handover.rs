@@ -2,8 +2,9 @@
 //!
 //! Every entry waits for the leader's copy of its payload, so a leader that can't store payloads obstructs the whole
 //! group. The leader hands over to the next voter, in the ring of ids, that could take over at once. If that voter is
-//! obstructed as well, leadership passes on to the next voter behind. So a voter that can lead is found after as many
-//! handovers as the group has voters. A fit voter of [higher priority](crate::preference) replaces the ring's choice.
+//! obstructed as well, leadership passes on to the next voter in the ring. So a voter that can lead is found after as
+//! many handovers as the group has voters. A fit voter of [higher priority](crate::preference) replaces the ring's
+//! choice.
 
 use blockraft_core::Status;
 use blockraft_types::{NodeId, Term};
@@ -39,7 +40,7 @@ impl Handover {
     /// to date.
     pub(crate) fn begin(&mut self, tick: u64, status: &Status, silence_max: u32) -> Option<NodeId> {
         let able = |node: &NodeId| status.check_successor(*node, status.commit_index, silence_max).is_ok();
-        // The voter asked before in the same term didn't take the role: the others come first.
+        // The voter that was asked before in this term didn't become leader, so the others are asked first.
         let term = status.hard_state.term;
         let behind = self.last.filter(|last| last.term == term).map_or(status.id, |last| last.to);
         // In the order of ids, beginning after `behind`.

@@ -6,8 +6,8 @@ use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{Entry, EntryHead, LogIndex, NodeId, Term};
 use bytes::Bytes;
 
-/// A queue of appends of one stream. Invariants: the appends are contiguous and have entries; the queue is empty when
-/// no entry is held back.
+/// The queue of appends that the gate holds back, all from one stream. Invariants: the appends are contiguous and have
+/// entries; the queue is empty when no entry is held back.
 #[derive(Debug)]
 pub(crate) struct HeldAppends {
     stream: Option<AppendStream>,
@@ -25,7 +25,7 @@ pub(crate) struct HeldAppend {
     pub(crate) entries: Vec<Entry>,
 }
 
-/// Appends of the same stream belong together. A follower may see streams only in the order of terms and epochs.
+/// Identifies a stream of appends from a leader. A follower may see streams only in the order of terms and epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct AppendStream {
     term: Term,
@@ -42,9 +42,10 @@ pub(crate) enum AppendAction {
     Replace,
     /// The append directly follows the held appends.
     Queue,
-    /// The append is outdated, or proves only known facts: the core may answer without the entries.
+    /// The append is outdated, or brings nothing new: the core may respond to it without the entries.
     Bare,
-    /// The append doesn't fit and is sent again: a gap, an old stream, or no room.
+    /// The append is dropped, and the leader sends it again: it leaves a gap, is from an old stream, or exceeds the
+    /// queue's capacity.
     Drop,
 }
 
@@ -58,7 +59,7 @@ impl HeldAppends {
         if append.term != held.term {
             return if append.term < held.term { AppendAction::Bare } else { AppendAction::Replace };
         }
-        // Honest members never have two leaders in one term: the core raises an alarm.
+        // Correct members never have two leaders in one term: the core raises an alarm.
         if from != held.from {
             return AppendAction::Bare;
         }
@@ -157,7 +158,7 @@ impl HeldAppend {
     pub(crate) fn verified(mut append: AppendEntries, bodies: Vec<Bytes>) -> Result<Self, EntryHead> {
         let mut bodies = bodies.into_iter();
         let mut entries = Vec::with_capacity(append.heads.len());
-        // The buffer stays, for the heads that enter the core.
+        // Draining keeps the buffer, which is reused for the heads that enter the core.
         for head in append.heads.drain(..) {
             let Some(body) = bodies.next() else { return Err(head) };
             let entry = Entry { head, body };

@@ -2,7 +2,7 @@
 //!
 //! A node whose data directory is a copy, or whose disk was rolled back, can't know which votes and acknowledged
 //! entries are missing. The peers of the node can. A starting node therefore [asks](crate::rollback_check) each peer
-//! before any other exchange of messages, and takes no part if its disks are behind its past.
+//! before any other exchange of messages, and doesn't participate if its disks are behind those marks.
 //!
 //! A mark contains only state that was certainly durable at the peer: a term from a message of the peer, and the vote
 //! and the acknowledged entries in the same term. On a disk, terms only grow. Within a term the vote never changes, and
@@ -24,7 +24,7 @@ use blockraft_transport::Peer;
 use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
 use blockraft_types::{HardState, Incarnation, LogIndex, Membership, Message, NodeId, Term};
 
-/// The progress of a member: a restart below the mark reveals a disk that was rolled back.
+/// The durable progress of a member. A restart below the mark reveals that its disk was rolled back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HighWaterMark {
     /// The highest term that the member made durable.
@@ -51,8 +51,8 @@ impl HighWaterMark {
     /// The mark of a node that starts with `log`.
     ///
     /// If the log knows that its tail is lost, and the node is still in the term of the loss, the index is the maximum,
-    /// so that a longer log in the memory of a peer is no rollback: consensus can handle a lost tail while the term is
-    /// known. Entries acknowledged in a later term are all present.
+    /// so that a longer log in the memory of a peer doesn't count as a rollback: consensus can handle a lost tail while
+    /// the term is known. Entries acknowledged in a later term are all present.
     #[must_use]
     pub fn of_log(log: &LogState) -> Self {
         let lost = log.lost_tail.filter(|lost| log.hard_state.term <= lost.term);
@@ -60,7 +60,7 @@ impl HighWaterMark {
         Self::of_disk(log.hard_state, last)
     }
 
-    /// The durable state of `sender` that `message` to `receiver` proves; the default if none.
+    /// The durable state of `sender` that its `message` to `receiver` proves; the default mark if it proves nothing.
     #[must_use]
     pub fn shown(sender: NodeId, message: &Message, receiver: NodeId) -> Self {
         let past = Self { term: message.term(), ..Self::default() };

@@ -12,7 +12,7 @@ use crate::high_water::{HighWaterMark, HighWaterMarks};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeMarksError {
-    /// The bytes were written in part, or changed since.
+    /// The bytes were only partly written, or were corrupted later.
     #[error("the high-water marks are incomplete or damaged")]
     Damaged,
     /// A later release wrote the bytes.

@@ -1,4 +1,4 @@
-//! The loop's queue of waiting items, ordered and taken as a whole.
+//! The driver loop's input queue, which the loop drains all at once.
 
 use core::pin::pin;
 use core::task::Waker;
@@ -19,16 +19,16 @@ use crate::proposals::ProposalResponder;
 use crate::read::{FollowerReadState, ReadError};
 use crate::stop::StopReason;
 
-/// The loop's queue. Any thread may push; only the loop takes.
+/// The driver loop's input queue. Any thread may push; only the loop takes.
 ///
-/// Bounds: peers' messages by number and bytes (further messages are dropped), what peers send to the gate in the same
-/// way (further messages are dropped, and further payloads wait unread), proposals by their permits. All other items
-/// answer requests of the loop, or are bounded by the number of callers.
+/// Peers' messages are limited by number and bytes, and further messages are dropped. The same limits apply to data
+/// that peers send to the gate: further messages are dropped, and further payloads wait unread. Proposals are limited
+/// by their permits. All other items are responses to the loop's requests, or are limited by the number of callers.
 #[derive(Debug)]
 pub(crate) struct Inbox<O, E> {
     waiting: Mutex<InboxQueue<O, E>>,
     arrived: Condvar,
-    /// Told when payloads for the gate may find room again.
+    /// Notified when the queue may have capacity for gate payloads again.
     freed: Notify,
     messages_max: usize,
     message_bytes_max: usize,
@@ -45,11 +45,11 @@ struct InboxQueue<O, E> {
     is_urgent: bool,
     /// Set while a loop that runs as a future waits for an item.
     waker: Option<Waker>,
-    /// Set once, when the loop ends: from then on every item is refused.
+    /// Set once, when the loop exits: from then on every item is refused.
     ended: bool,
 }
 
-/// Waiting items of one kind.
+/// The number and size of the waiting items of one kind.
 #[derive(Clone, Copy, Debug, Default)]
 struct InboxLoad {
     items: usize,
@@ -98,7 +98,7 @@ impl<O, E> Inbox<O, E> {
         Self { waiting: Mutex::new(waiting), arrived, freed, messages_max, message_bytes_max }
     }
 
-    /// Queues `item`, or returns the item if the loop has ended.
+    /// Queues `item`, or returns the item if the loop has exited.
     pub(crate) fn push(&self, item: InboxItem<O, E>) -> Result<(), InboxItem<O, E>> {
         let waiting = self.waiting.lock();
         if waiting.ended {
@@ -108,8 +108,8 @@ impl<O, E> Inbox<O, E> {
         Ok(())
     }
 
-    /// As [`push`](Self::push), but a sleeping thread takes the item only with a later one, after [`wake`](Self::wake) or
-    /// at its next tick. A future is woken as usual, since that needs no change of threads.
+    /// As [`push`](Self::push), but a sleeping thread takes the item only with a later one, after [`wake`](Self::wake)
+    /// or at its next tick. A future is woken as usual, since that needs no thread switch.
     pub(crate) fn push_quietly(&self, item: InboxItem<O, E>) -> Result<(), InboxItem<O, E>> {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
@@ -127,7 +127,7 @@ impl<O, E> Inbox<O, E> {
         self.wake_with(self.waiting.lock());
     }
 
-    /// Queues a peer's message if there is room.
+    /// Queues a peer's message if the queue has capacity.
     pub(crate) fn push_message(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> bool {
         let bytes: usize = bodies.iter().map(Bytes::len).sum();
         self.push_from_peer(InboxItem::Message { from, message, bodies }, bytes)
@@ -147,7 +147,7 @@ impl<O, E> Inbox<O, E> {
         true
     }
 
-    /// Queues a peer's message for the gate if there is room.
+    /// Queues a peer's message for the gate if the queue has capacity.
     pub(crate) fn push_gate_message(&self, event: E, bytes: usize) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
@@ -161,14 +161,15 @@ impl<O, E> Inbox<O, E> {
         true
     }
 
-    /// Queues a peer's payload for the gate as soon as there is room. Returns whether the loop goes on.
+    /// Queues a peer's payload for the gate as soon as the queue has capacity. Returns whether the loop is still
+    /// running.
     ///
     /// Cancellation: the payload is queued or dropped.
     pub(crate) async fn push_gate_payload(&self, event: E, bytes: usize) -> bool {
         let mut event = Some(event);
         loop {
             let mut freed = pin!(self.freed.notified());
-            // From here on no notice is missed.
+            // From here on, no notification is missed.
             freed.as_mut().enable();
             {
                 let mut waiting = self.waiting.lock();
@@ -186,7 +187,7 @@ impl<O, E> Inbox<O, E> {
         }
     }
 
-    /// Counts an item if there is room. A single item always fits, whatever its size.
+    /// Counts an item if the queue has capacity. A single item always fits, whatever its size.
     const fn admit(&self, load: &mut InboxLoad, bytes: usize) -> bool {
         let fits = load.items < self.messages_max
             && (load.items == 0 || load.bytes.saturating_add(bytes) <= self.message_bytes_max);
@@ -216,7 +217,7 @@ impl<O, E> Inbox<O, E> {
         }
     }
 
-    /// Takes all waiting items into `items`; if none is urgent, waits for one that is until `deadline`.
+    /// Moves all waiting items into `items`. If none is urgent, first waits for an urgent item, until `deadline`.
     pub(crate) fn take(&self, items: &mut VecDeque<InboxItem<O, E>>, deadline: Instant) {
         let mut waiting = self.waiting.lock();
         self.arrived.wait_while_until(&mut waiting, |waiting| !waiting.is_urgent, deadline);
@@ -272,7 +273,7 @@ pub(crate) trait LogClient: Send + Sync {
 }
 
 impl<O: Send, E: Send> LogClient for Inbox<O, E> {
-    // A loop that has ended needs no reports: a failed push is no error.
+    // A loop that has exited needs no reports: a failed push is no error.
     fn persisted(&self, receipt: PersistReceipt) {
         let _ = self.push(InboxItem::Persisted(receipt));
     }

@@ -1,7 +1,7 @@
 //! Runs a Raft core over a log, a transport and any state machine.
 //!
-//! **To replicate your own state machine, start with `RaftNode` in `blockraft-raft`.** It adds snapshots, persistent
-//! membership, node identities and request forwarding. If you use the driver directly, you must follow [the
+//! **To replicate your own state machine, start with `RaftNode` in the crate `blockraft`.** It adds snapshots,
+//! persistent membership, node identities and request forwarding. If you use the driver directly, you must follow [the
 //! contract](#the-contract) yourself.
 //!
 //! A [`Replica`] is one member of one group. It turns events into effects and does no I/O. [`Driver`] runs a replica on
@@ -11,9 +11,9 @@
 //! The crate leaves consensus to `blockraft-core`, and doesn't interpret entries. An [`AppendGate`] decides when an
 //! entry may enter the log; a [`StateMachine`] applies committed entries.
 //!
-//! # Dependencies
+//! # Structure
 //!
-//! Layer 2, built on `blockraft-core`, `-log`, `-transport` and `-frames`.
+//! The crate builds on `blockraft-core`, `blockraft-log` and `blockraft-transport`.
 //!
 //! ```text
 //!                  propose, read_index, deliver, gate                 Outbox

@@ -1,4 +1,4 @@
-//! Measures a log that a restart has found.
+//! Measures the size of an existing log at a restart.
 
 use blockraft_log::LogReader;
 use blockraft_types::{GroupId, LogIndex};
@@ -8,7 +8,7 @@ use crate::held_appends::body_bytes;
 
 /// The bytes of bodies after `anchor` and through `last`, by the last entry of each section.
 ///
-/// The list ends early at an unreadable entry, which whoever needs that entry will report.
+/// The list ends early at an unreadable entry. The code that needs that entry reports the error.
 pub(crate) fn measure(log: &dyn LogReader, group: GroupId, anchor: LogIndex, last: LogIndex) -> Vec<(LogIndex, u64)> {
     let mut sizes = Vec::new();
     let mut end = anchor;

@@ -1,7 +1,7 @@
 //! The threads of a node's log: one writes for all groups, one reads for all groups.
 //!
 //! The writer takes the waiting batches of all groups and makes them durable with one sync; meanwhile the next batches
-//! gather. There is no timer: a lone batch is written at once.
+//! accumulate. There is no timer: a single batch is written at once.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -23,12 +23,12 @@ use crate::stop::StopReason;
 
 /// The log of one node on the threads `log` and `log-read`, shared by the drivers of all groups.
 ///
-/// Clones share the threads. The threads end when the last clone is dropped, drivers included; [`join`](Self::join)
-/// waits for the end.
+/// Clones share the threads. The threads exit when the last clone is dropped, drivers included; [`join`](Self::join)
+/// waits for that.
 #[derive(Clone)]
 pub struct LogThread {
     jobs: LogJobRunner,
-    /// `None` if each driver's loop reads.
+    /// `None` if each driver's loop reads its own entries.
     reads: Option<Sender<ReadJob>>,
     reader: Arc<dyn LogReader>,
     states: Arc<Mutex<BTreeMap<GroupId, LogState>>>,
@@ -73,7 +73,7 @@ impl LogThread {
 
     /// As [`start`](Self::start), but each driver's loop writes and reads its own entries: no thread is started.
     ///
-    /// Saves two changes of threads for each batch. Suits a store that never waits for a disk, such as a log in memory:
+    /// Saves two thread switches for each batch. Suits a store that never waits for a disk, such as a log in memory:
     /// while a batch is written, the driver sends no heartbeat.
     ///
     /// # Errors
@@ -143,7 +143,7 @@ impl LogThread {
         Arc::clone(&self.reader)
     }
 
-    /// Waits until the threads have ended and the store is closed.
+    /// Waits until the threads have exited and the store is closed.
     ///
     /// Shut the drivers down and drop all other clones first: the threads live as long as any clone.
     pub fn join(self) {
@@ -167,12 +167,12 @@ impl LogThread {
         self.send(LogJob::Register { group, client });
     }
 
-    /// Removes the client of a driver that ends.
+    /// Removes the client of a driver that stops.
     pub(crate) fn unregister(&self, group: GroupId) {
         self.send(LogJob::Unregister { group });
     }
 
-    /// Queues a batch; the group's client gets the receipt. The core bounds the number of batches under way.
+    /// Queues a batch; the group's client gets the receipt. The core limits the number of batches in flight.
     pub(crate) fn persist(&self, batch: Batch) {
         self.send(LogJob::Persist(batch));
     }
@@ -213,18 +213,18 @@ impl fmt::Debug for LogThread {
     }
 }
 
-/// Who carries out the jobs.
+/// Where the log's write jobs run.
 #[derive(Clone)]
 enum LogJobRunner {
-    /// The thread `log`.
+    /// On the thread `log`.
     Queued(Sender<LogJob>),
-    /// A future.
+    /// In a future.
     Polled(UnboundedSender<LogJob>),
-    /// The thread that has the job.
+    /// On the thread that submits the job.
     InLoop(Arc<Mutex<LogWriter>>),
 }
 
-/// A job of a writer without a thread of its own. After a panic, nobody writes with the store again.
+/// A write job that runs without a dedicated thread. After a panic, the store is never written again.
 struct InlineWriteJob<'a>(MutexGuard<'a, LogWriter>);
 
 impl Drop for InlineWriteJob<'_> {
@@ -256,7 +256,7 @@ pub(crate) struct ReadJob {
 struct LogWriter {
     store: Box<dyn LogStore>,
     clients: BTreeMap<GroupId, Arc<dyn LogClient>>,
-    /// Set once, for good: a failed write is never tried again.
+    /// Set once and never cleared: a failed write is never retried.
     failure: Option<StopReason>,
 }
 
@@ -267,7 +267,7 @@ impl LogWriter {
         }
     }
 
-    /// Carries out jobs with one sync for all batches up to a reset.
+    /// Runs `jobs`. All batches up to a reset share one sync.
     fn carry_out(&mut self, jobs: impl IntoIterator<Item = LogJob>) {
         let mut batches = Vec::new();
         let mut compactions = Vec::new();
@@ -367,8 +367,7 @@ pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJo
     }
 }
 
-/// The client that waits for entries, and gets a report if the read panics. Other clients get the report with their
-/// next read.
+/// A client that waits for entries, and is notified if the read panics. Other clients are notified at their next read.
 struct ReadRequester(Arc<dyn LogClient>);
 
 impl Drop for ReadRequester {

@@ -1,4 +1,4 @@
-//! The check of the local log after a contradiction: reads the entries back and hashes them again.
+//! Verifies the local log after a contradiction, by reading the entries back and hashing them again.
 
 use blockraft_log::{Anchor, ReadError};
 use blockraft_types::{Entry, LogIndex};
@@ -6,11 +6,11 @@ use blockraft_types::{Entry, LogIndex};
 use crate::contradiction::{LogCheckResult, LogContradiction};
 use crate::effect::{RangeRead, RangeResult};
 
-/// The check of the local log.
+/// The state of a verification of the local log.
 #[derive(Debug, Default)]
 pub(crate) struct LogVerification {
     verification_state: Option<VerificationState>,
-    /// A contradiction of a log that was found sound. The contradiction counts once the leader repeats it: a leader
+    /// A contradiction after which the local log was found intact. It counts only once the leader repeats it: a leader
     /// with faulty memory fails to write its own log meanwhile, and stops.
     suspected: Option<LogContradiction>,
 }
@@ -32,7 +32,7 @@ pub(crate) enum VerificationStep {
 
 impl LogVerification {
     /// Begins to check a log that is durable up to the contradiction and compacted up to `anchor`, unless a check is
-    /// under way. `contradiction` assumes that the log is sound.
+    /// under way. `contradiction` assumes that the log is intact.
     pub(crate) fn begin(
         &mut self,
         request: RangeRead,
@@ -48,7 +48,7 @@ impl LogVerification {
         self.go_on(VerificationState { request, contradiction, hashed: anchor })
     }
 
-    /// Entries were read, or couldn't be. `None` if the check ends without a result, or if the read was for another
+    /// Handles the result of a read. Returns `None` if the check ends without a result, or if the read was for another
     /// purpose.
     pub(crate) fn read(&mut self, request: RangeRead, result: &RangeResult) -> Option<VerificationStep> {
         let mut verification_state =
@@ -72,7 +72,8 @@ impl LogVerification {
         self.go_on(verification_state)
     }
 
-    /// Part of the log was dropped, perhaps with the contradicting entry. If not, the leader repeats the append.
+    /// Abandons the check because part of the log was dropped, perhaps with the contradicting entry. If that entry
+    /// remains, the leader repeats the append.
     pub(crate) fn give_up(&mut self) {
         *self = Self::default();
     }

@@ -34,7 +34,7 @@ pub trait Outbox: Debug + Send + Sync + 'static {
 pub enum SendOutcome {
     /// The message is on its way, and may still be lost.
     Queued,
-    /// The message was dropped: no connection, or no room.
+    /// The message was dropped: there is no connection, or the send queue is full.
     Dropped,
 }
 
@@ -93,7 +93,7 @@ fn keep_first_half(message: &mut RaftMessage) -> bool {
     }
 }
 
-/// Room in a frame for all of an append of one command but the body.
+/// The space in a frame that an append of one command needs besides the body.
 const APPEND_HEADER_BYTES_MAX: u32 = 160;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Batches on their way to the disk, and the age of the oldest batch.
+//! Tracks the batches that are being written to disk, and detects a stalled disk by the age of the oldest batch.
 
 use std::collections::VecDeque;
 
@@ -10,9 +10,9 @@ pub(crate) struct InFlightPersists {
     /// The tick since which the disk has worked on the oldest batch.
     oldest_since: u64,
     stall: StallState,
-    /// The most that another voter had stored when the oldest batch became late.
+    /// The highest index that another voter had stored when the oldest batch became overdue.
     others_had: Option<LogIndex>,
-    /// The tick at which another voter had stored more than that.
+    /// The tick at which another voter had stored more than `others_had`.
     overtaken_at: Option<u64>,
     stalls: u64,
 }
@@ -22,7 +22,7 @@ enum StallState {
     #[default]
     Untold,
     Told,
-    /// The core knows too.
+    /// The stall has been reported to the core.
     GivenUp,
 }
 
@@ -34,7 +34,8 @@ impl InFlightPersists {
         self.under_way.push_back(number);
     }
 
-    /// All batches up to `number` are durable: the disk makes progress, and the next batch gets the full time.
+    /// Records that all batches up to `number` are durable. The disk makes progress, so the next batch gets the full
+    /// timeout.
     pub(crate) fn confirm(&mut self, number: PersistNumber, tick: u64) {
         while self.under_way.pop_front_if(|batch| *batch <= number).is_some() {
             self.rewind(tick);
@@ -54,7 +55,7 @@ impl InFlightPersists {
 
     /// Whether to give up a leadership or a campaign. True at most once for each stall.
     ///
-    /// `stored_by_voters` returns the most that another voter has stored, if this member leads any.
+    /// `stored_by_voters` returns the highest index that another voter has stored, if this member leads other voters.
     pub(crate) fn gives_up_now(
         &mut self,
         tick: u64,
@@ -77,7 +78,7 @@ impl InFlightPersists {
         self.stall == StallState::GivenUp
     }
 
-    /// Whether the oldest batch is late, and the core doesn't know yet.
+    /// Whether the oldest batch is overdue, and the stall hasn't been reported to the core yet.
     pub(crate) fn is_stalled(&self) -> bool {
         self.stall == StallState::Told
     }
@@ -103,8 +104,8 @@ impl InFlightPersists {
     }
 }
 
-/// A leader endures a stall of so many timeouts, unless another voter's disk is seen to work.
+/// A leader tolerates a stall of this many timeouts, unless another voter's disk is seen to work.
 const COMMON_STALL: u64 = 5;
 
-/// After so many timeouts, about ten seconds by default, a needless election adds little to the outage.
+/// After this many timeouts, about ten seconds by default, a needless election adds little to the outage.
 const LONG_STALL: u64 = 32;

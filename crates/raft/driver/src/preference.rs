@@ -1,8 +1,8 @@
 //! Decides when a healthy leader hands over to a voter of higher priority.
 //!
-//! A voter must have been fit and up to date, without a break, for its probation. The probation doubles whenever the
-//! voter fails to take over, or its tenure ends early, whatever the cause. Every member counts for the others, so the
-//! count survives the voter's restarts, and doesn't depend on who leads next.
+//! A voter must have been fit and up to date, without a break, for a probation period. The probation doubles whenever
+//! the voter fails to take over, or its time as leader (its tenure) ends early, whatever the cause. Every member counts
+//! the failures of the others, so the count survives the voter's restarts, and doesn't depend on who leads next.
 //!
 //! The probation delays only such optional moves. A leader that must hand over now takes the best voter that is fit now.
 
@@ -34,7 +34,8 @@ struct LeaderCandidate {
 }
 
 impl LeaderPreference {
-    /// Notes that `leader` leads, which ends the tenure of another member. `probation` is the first one, in ticks.
+    /// Notes that `leader` leads, which ends the tenure of another member. `probation` is the initial probation period,
+    /// in ticks.
     pub(crate) fn observe_leader(&mut self, now: u64, leader: NodeId, probation: u64) {
         if self.tenure.is_some_and(|(known, _)| known == leader) {
             return;
@@ -76,8 +77,8 @@ impl LeaderPreference {
 
     /// The first of `successors` with the highest priority above `least`, and the tick at which its probation ends.
     ///
-    /// A voter counts already when no more than a first probation is left. So a leader waits for the best voter instead
-    /// of moving twice, but doesn't wait for one that keeps failing.
+    /// A voter already qualifies when at most one initial probation period is left. So a leader waits for the best
+    /// voter instead of moving twice, but doesn't wait for one that keeps failing.
     pub(crate) fn best(
         &self,
         now: u64,
@@ -117,7 +118,7 @@ impl LeaderPreference {
         self.candidates.get(&node).map(|candidate| candidate.fit_since).filter(|since| *since <= now)
     }
 
-    /// The tick at which the probation of `node` ends, if no more than a first probation is left.
+    /// The tick at which the probation of `node` ends, if at most one initial probation period is left.
     fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &ConditionReports) -> Option<u64> {
         let doublings = self.failures.get(&node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
         Some(self.fit_since(now, node)? + (reports.tolerance << doublings))
@@ -137,5 +138,6 @@ impl LeaderPreference {
     }
 }
 
-/// Three seconds become 384. A shorter tenure than that has ended early.
+/// Limits the probation period: three seconds double up to 384 seconds. A shorter tenure than that counts as having
+/// ended early.
 const DOUBLINGS_MAX: u32 = 7;

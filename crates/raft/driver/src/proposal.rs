@@ -1,4 +1,4 @@
-//! The outcome of a proposal, which also says whether the proposal may be repeated.
+//! The outcome of a proposal, which also says whether the proposal may be retried.
 
 use blockraft_core::ready::ProposalRefusal;
 use blockraft_types::{NodeId, Position, Term};
@@ -18,18 +18,18 @@ pub struct CommittedProposal<O> {
 /// Why a proposal isn't known to be committed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ProposeError {
-    /// The proposal is not in the log and never will be: repeat freely, at `leader` if known.
+    /// The proposal is not in the log and never will be. It is safe to retry, at `leader` if known.
     #[error("not proposed: {reason}")]
     NotProposed {
-        /// Why.
+        /// Why the proposal didn't enter the log.
         reason: NotProposed,
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
-    /// The proposal may be committed, now or later, or never. Repeating may execute the command twice.
+    /// The proposal may be committed, now or later, or never. A retry may execute the command twice.
     #[error("outcome unknown: {reason}")]
     Unknown {
-        /// Why.
+        /// Why the outcome is unknown.
         reason: Unknown,
     },
     /// The driver had stopped before the proposal entered the log: it never will.
@@ -56,7 +56,7 @@ pub enum NotProposed {
         /// The next leader.
         to: NodeId,
     },
-    /// Too many proposals wait or are uncommitted, or the log is at its limit. Repeat later.
+    /// Too many proposals wait or are uncommitted, or the log is at its limit. Retry later.
     #[error("too many proposals are waiting to be committed")]
     Full,
     /// The body is larger than the driver ever accepts.
@@ -94,11 +94,11 @@ impl NotProposed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Unknown {
-    /// This member lost the leadership, and applied neither the entry nor another entry in its place within the bound,
-    /// or installed a snapshot that covers the place.
+    /// This member lost the leadership. It then applied no entry at the proposal's index before the timeout, or
+    /// installed a snapshot that covers that index.
     #[error("leadership was lost before the entry was known to be committed")]
     LeadershipLost,
-    /// The driver stopped while the entry's fate was open.
+    /// The driver stopped while the entry's outcome was undecided.
     #[error("the driver stopped before the entry was known to be committed")]
     Stopped,
 }

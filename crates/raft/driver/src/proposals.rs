@@ -1,4 +1,4 @@
-//! Proposals with an open outcome, and the callers that wait for them.
+//! Proposals with an undecided outcome, and the callers that wait for them.
 
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
@@ -6,25 +6,26 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
 use crate::sorted_queue_map::SortedQueueMap;
 
-/// The answer for a waiting caller, with the caller's share of the queue. The share is given back with the answer,
-/// whether or not the caller still listens.
+/// Sends the response to a waiting caller, and holds the caller's queue permits. The permits are released with the
+/// response, even if the caller no longer waits.
 #[derive(Debug)]
 pub(crate) struct ProposalResponder<O> {
     pub(crate) response: oneshot::Sender<Result<CommittedProposal<O>, ProposeError>>,
-    /// `None` once given back.
+    /// `None` once released.
     pub(crate) permits: Option<[OwnedSemaphorePermit; 2]>,
     /// The output for a caller that waits only for the commit.
     pub(crate) at_commit: Option<O>,
 }
 
 impl<O> ProposalResponder<O> {
-    /// Answers the caller, who may have dropped the future.
+    /// Responds to the caller, who may have dropped the future.
     pub(crate) fn respond(self, result: Result<CommittedProposal<O>, ProposeError>) {
         drop(self.permits);
         let _ = self.response.send(result);
     }
 
-    /// Gives back the shares of several callers at once: each return locks the queue of the callers without room.
+    /// Releases the permits of several callers at once, because each release locks the queue of callers that wait for
+    /// capacity.
     pub(crate) fn give_back<'a>(responders: impl Iterator<Item = &'a mut Self>)
     where
         O: 'a,
@@ -40,7 +41,7 @@ impl<O> ProposalResponder<O> {
 
 /// Accepted proposals by position, with the caller (`W`) that waits for the outcome.
 ///
-/// The owner bounds the number of proposals.
+/// The owner limits the number of proposals.
 #[derive(Debug)]
 pub struct PendingProposals<W> {
     /// An index may have proposals of several terms: an older leader's entry isn't lost before another entry is
@@ -49,14 +50,14 @@ pub struct PendingProposals<W> {
     applied_term: Term,
 }
 
-/// A caller and the answer.
+/// A caller and its response.
 pub type SettledProposal<W, O> = (W, Result<CommittedProposal<O>, ProposeError>);
 
 #[derive(Debug)]
 struct PendingProposal<W> {
     waiter: W,
     position: Position,
-    /// The tick at which the answer becomes `Unknown`; set when leadership is lost.
+    /// The tick at which the outcome becomes `Unknown`; set when leadership is lost.
     deadline: Option<u64>,
 }
 
@@ -67,7 +68,7 @@ impl<W> PendingProposals<W> {
         Self { open: SortedQueueMap::new(), applied_term: Term(0) }
     }
 
-    /// The core put a proposal at `position`.
+    /// Records that the core appended a proposal at `position`.
     pub fn accept(&mut self, position: Position, waiter: W) {
         self.open.insert((position.index, position.term), PendingProposal { waiter, position, deadline: None });
     }
@@ -93,7 +94,7 @@ impl<W> PendingProposals<W> {
                 kept.push((waiter, Ok(CommittedProposal { position, output })));
             }
         }
-        // Terms never fall along a log: behind an applied entry no entry of an older term can ever be committed.
+        // Terms never decrease along a log, so no entry of an older term can ever be committed after an applied entry.
         if self.applied_term < last_term {
             self.applied_term = last_term;
             lose(self.overwrite(|_, term| term < last_term, LogIndex(u64::MAX)));
@@ -105,14 +106,14 @@ impl<W> PendingProposals<W> {
         settled
     }
 
-    /// Leadership was lost: proposals without an outcome at `deadline` will be answered as unknown.
+    /// Leadership was lost: proposals without an outcome at `deadline` will be reported as unknown.
     pub fn set_deadline(&mut self, deadline: u64) {
         for open in self.open.values_mut() {
             open.deadline.get_or_insert(deadline);
         }
     }
 
-    /// Returns the callers whose deadline has come, with the answers.
+    /// Returns the callers whose deadline has passed, with their errors.
     #[must_use = "the waiting callers must get a response"]
     pub fn expire(&mut self, now: u64) -> Vec<(W, ProposeError)> {
         let due = |_, open: &PendingProposal<W>| open.deadline.is_some_and(|deadline| now >= deadline);
@@ -143,9 +144,9 @@ impl<W> PendingProposals<W> {
 }
 
 impl<O> PendingProposals<ProposalResponder<O>> {
-    /// The entries up to `last` are committed: answers the callers that wait for no more than that.
+    /// Responds to the callers that wait only for a commit, now that the entries up to `last` are committed.
     ///
-    /// A proposal of an earlier term may have been overwritten, which only its apply tells.
+    /// A proposal of an earlier term may have been overwritten, which shows only when its index is applied.
     pub(crate) fn respond_to_committed(&mut self, last: Position) {
         let is_due = |(_, term), open: &PendingProposal<ProposalResponder<O>>| {
             term == last.term && open.waiter.at_commit.is_some()

@@ -1,4 +1,4 @@
-//! The main figures of a member, for monitoring.
+//! A member's main statistics, for monitoring.
 
 use blockraft_types::{LogIndex, NodeId, Role, Term};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use crate::handle::DriverHandle;
 use crate::state_machine::StateMachine;
 use crate::status::RoleStatus;
 
-/// The main figures of a member, as the member itself sees them.
+/// A member's main statistics, as the member itself sees them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RaftStats {
@@ -29,7 +29,7 @@ pub struct RaftStats {
 }
 
 impl RaftStats {
-    /// The figures of a member that hasn't begun: a learner, since it has no vote yet, with an empty log.
+    /// The statistics of a member that hasn't started: a learner, since it has no vote yet, with an empty log.
     #[must_use]
     pub const fn new(node_id: NodeId) -> Self {
         Self {
@@ -43,7 +43,7 @@ impl RaftStats {
         }
     }
 
-    /// The figures of a driver's member. `log_size` and `commit_index` may be a tick old; the others are current.
+    /// The statistics of a driver's member. `log_size` and `commit_index` may be a tick old; the others are current.
     #[must_use]
     pub fn of<SM: StateMachine, G: AppendGate>(driver: &DriverHandle<SM, G>) -> Self {
         let status = driver.status();

@@ -1,4 +1,4 @@
-//! Turns appends ordered by the core into messages, with entries from memory or from the log.
+//! Turns the appends that the core requests into messages, with entries from memory or from the log.
 //!
 //! Every message is exactly as the core meant: [`AppendRange::fill`] compares terms and digests.
 
@@ -15,7 +15,8 @@ use bytes::Bytes;
 use crate::body_cache::BodyCache;
 use crate::effect::{RangeRead, RangeResult};
 
-/// Ranges that wait for entries of the log. At most one for each follower: the core orders appends one after the other.
+/// Ranges that wait for entries of the log. At most one for each follower: the core requests appends one after the
+/// other.
 #[derive(Debug)]
 pub(crate) struct PendingRanges {
     /// The log's compacted end, whose digest is in no entry any more.
@@ -40,7 +41,7 @@ pub(crate) enum RangeStep {
     Refuse(AppendRange, LogIndex, FillFailure),
 }
 
-/// A message exactly as the core meant.
+/// An append message with exactly the entries that the core requested.
 #[derive(Debug)]
 pub(crate) struct FilledAppend {
     pub(crate) message: AppendEntries,
@@ -64,7 +65,7 @@ impl PendingRanges {
         self.anchor
     }
 
-    /// A new number for a read.
+    /// Returns a new read request id.
     pub(crate) const fn next_request(&mut self) -> RangeRead {
         self.newest_read.0 += 1;
         self.newest_read
@@ -74,7 +75,8 @@ impl PendingRanges {
         self.anchor = anchor;
     }
 
-    /// The core orders only entries that were handed out in a batch, so entries missing from `cache` are durable.
+    /// Decides the next step for `range`. The core requests only entries that were handed out in a batch, so entries
+    /// missing from `cache` are durable.
     pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> RangeStep {
         let first = range.prev.index.next();
         let chain = self.prev_chain(&range, cache);
@@ -97,7 +99,7 @@ impl PendingRanges {
         RangeStep::Read { request, to, first, last, bytes_max }
     }
 
-    /// Entries were read, or couldn't be. `None` for a read that no range waits for any more.
+    /// Handles the result of a read. Returns `None` for a read that no range waits for any more.
     pub(crate) fn read(
         &mut self,
         request: RangeRead,
@@ -137,12 +139,12 @@ impl PendingRanges {
         })
     }
 
-    /// The read won't be made.
+    /// Forgets a read that won't be performed.
     pub(crate) fn cancel(&mut self, request: RangeRead) {
         self.reading.remove(&request);
     }
 
-    /// The member lost the leadership: appends ordered before must not leave.
+    /// Drops all pending ranges after a loss of leadership: appends requested before must not be sent.
     pub(crate) fn clear(&mut self) {
         self.reading.clear();
     }

@@ -1,4 +1,4 @@
-//! What a follower states for a read index, and the errors of a read index.
+//! The state that a follower sends with a read index request, and the errors of such a request.
 
 use blockraft_types::{LogIndex, NodeId, Term};
 use thiserror::Error;

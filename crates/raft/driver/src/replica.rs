@@ -49,7 +49,7 @@ use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck_followers::StuckFollowers;
 use crate::writes::LogWrites;
 
-/// A member of a group as a pure machine around the core.
+/// A member of a group as a pure state machine around the core.
 ///
 /// Pass all waiting events to [`step`](Self::step), then perform the effects of [`take_effects`](Self::take_effects) in
 /// order.
@@ -80,11 +80,11 @@ pub struct Replica<G: AppendGate> {
     backpressure: Backpressure,
     /// Proposals that wait for the gate.
     waiting: BTreeMap<ProposalTicket, Proposal>,
-    /// Proposals that the core has not answered yet.
+    /// Proposals that the core has neither accepted nor refused yet.
     entering: SortedQueueMap<ProposalTicket, ProposalBody>,
     /// Bodies of accepted proposals; their heads come with a later batch.
     accepted: SortedQueueMap<LogIndex, ProposalBody>,
-    /// Replies that wait for a batch, in the order of the batches.
+    /// Replies that wait for a batch to become durable, in the order of the batches.
     sealed: VecDeque<SealedMessage>,
     persists: InFlightPersists,
     writes: LogWrites,
@@ -239,7 +239,7 @@ impl<G: AppendGate> Replica<G> {
         self.effects = core::mem::replace(effects, self.take_effects());
     }
 
-    /// The state of the member, for people and metrics.
+    /// The state of the member, for operators and metrics.
     #[must_use]
     pub fn status(&self) -> DriverStatus {
         DriverStatus {
@@ -267,8 +267,8 @@ impl<G: AppendGate> Replica<G> {
 
     /// A read index that needs no round of heartbeats: see [`Raft::read_index_with`].
     ///
-    /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to the
-    /// follower, which would otherwise wait for that news.
+    /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to
+    /// the follower, which would otherwise wait for the next message with the commit index.
     #[must_use]
     pub fn read_index_with(&self, follower_read: FollowerReadState) -> Option<LogIndex> {
         self.raft
@@ -288,7 +288,7 @@ impl<G: AppendGate> Replica<G> {
         &self.gate
     }
 
-    /// The gate, for calls that are no events. The replica learns of their consequences with the next event or tick.
+    /// The gate, for calls that aren't events. The replica learns of their consequences with the next event or tick.
     pub const fn gate_mut(&mut self) -> &mut G {
         &mut self.gate
     }
@@ -441,7 +441,7 @@ impl<G: AppendGate> Replica<G> {
 
     /// Tells the core the first entry held back by the gate, if changed. The core reports the entry to the leader.
     fn tell_waiting(&mut self) {
-        // The term is newer than that of the held appends: the old leader leads no more.
+        // The term is newer than that of the held appends, so their sender is no longer the leader.
         if self.held.term().is_some_and(|term| term < self.role.term) {
             self.drop_held();
         }
@@ -495,7 +495,7 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
-        // The new term precedes the batch that a vote waits for: see `FollowerReadState`.
+        // Publish the new term before the batch that a vote waits for: see `FollowerReadState`.
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
@@ -510,7 +510,7 @@ impl<G: AppendGate> Replica<G> {
             if self.raft.term_at(proposal.first.index) == Some(proposal.first.term) {
                 self.accepted.insert(proposal.first.index, body);
             } else {
-                // Another leader's entry has replaced the proposal within one turn of the loop.
+                // Another leader's entry has replaced the proposal within one iteration of the loop.
                 self.gate.observe(LogEvent::ProposalRefused { ticket: proposal.ticket });
             }
             self.effects.push(Effect::Accepted { ticket: proposal.ticket, position: proposal.first });
@@ -521,7 +521,8 @@ impl<G: AppendGate> Replica<G> {
             self.refuse(proposal.ticket, NotProposed::by_core(proposal.reason));
         }
         self.sealed.extend(sealed.drain(..));
-        // A hanging disk releases none of the replies. Lost replies are requested again.
+        // While the disk hangs, no reply is released, so their number must be limited. Peers request lost replies
+        // again.
         let late = self.sealed.len().saturating_sub(SEALED_MAX);
         self.sealed.drain(..late);
         if let Some(persist) = persist.take() {
@@ -543,7 +544,7 @@ impl<G: AppendGate> Replica<G> {
             self.effects.push(Effect::ReadRefused { ticket: read.ticket, reason: read.reason });
         }
         if let Some(offer) = snapshot_wanted.take() {
-            // The payloads of held entries would take the room that the snapshot needs.
+            // The payloads of held entries would take the space that the snapshot needs.
             if self.gate.lacks_space()
                 && self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index)
             {
@@ -580,13 +581,13 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// Replies that may wait for the disk. A follower owes a few for each sync.
+/// The maximum number of replies that wait for the disk. A follower has a few for each sync.
 const SEALED_MAX: usize = 4_096;
 
 /// Three seconds, at 10 ms a tick.
 const TOLERANCE_TICKS: u64 = 300;
 
-/// How often the size of the log is looked at.
+/// How often the size of the log is checked.
 const COMPACTION_TICKS: u64 = 10;
 
 /// How often the gate may request a compaction: each request costs a flush of the state machine.

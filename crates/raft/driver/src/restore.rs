@@ -14,7 +14,7 @@ pub struct PersistedState<'a> {
     pub group: GroupId,
     /// The member's log, as loaded from the store.
     pub log: LogState,
-    /// Where the state machine stands.
+    /// The last entry that the state machine has applied.
     pub applied: Anchor,
     /// The newest configuration that the state machine knows, or the initial configuration of the group.
     pub membership: Membership,
@@ -30,14 +30,14 @@ pub struct PersistedState<'a> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreFailure {
-    /// The state machine has applied entries that are missing from the log: the log lost its end, or belongs to another
-    /// state machine, or a crash interrupted an installation: see [`reconcile`].
+    /// The state machine has applied entries that are missing from the log: the log lost its tail, or belongs to
+    /// another state machine, or a crash interrupted an installation: see [`reconcile`].
     #[error(
         "the state machine has applied {applied}, but the log ends at {last}; \
          a program that was installing a snapshot must call `reconcile` first"
     )]
     AppliedBeyondLog {
-        /// Where the state machine stands.
+        /// The state machine's applied position.
         applied: Position,
         /// Where the log ends.
         last: Position,
@@ -48,7 +48,7 @@ pub enum RestoreFailure {
          state that the state machine had confirmed as flushed is lost"
     )]
     Gap {
-        /// Where the state machine stands.
+        /// The state machine's applied position.
         applied: Position,
         /// Where the log begins.
         anchor: Position,
@@ -59,7 +59,7 @@ pub enum RestoreFailure {
          a program that was installing a snapshot must call `reconcile` first"
     )]
     Conflict {
-        /// Where the state machine stands.
+        /// The state machine's applied position.
         applied: Position,
     },
     /// The log can't be read back.
@@ -89,7 +89,7 @@ pub enum ReconciledState {
     Reset,
 }
 
-/// Why log and state machine couldn't be brought together.
+/// Why the log couldn't be reconciled with the state machine.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ReconcileError {
@@ -101,7 +101,7 @@ pub enum ReconcileError {
         /// The error of the store.
         source: LoadError,
     },
-    /// The entry where the state machine stands can't be read.
+    /// The entry at the state machine's applied position can't be read.
     #[error("the log of group {group} can't be read back")]
     Read {
         /// The group.
@@ -123,7 +123,7 @@ pub enum ReconcileError {
 ///
 /// The log is reset if it ends before `applied` or has another entry there. Call `reconcile` before
 /// [`LogThread::start`](crate::LogThread::start), and only if the state machine knows that `applied` came from an
-/// installation, or the log knows that it [lost its end](LogState::lost_tail). A log that lost acknowledged entries
+/// installation, or the log knows that it [lost its tail](LogState::lost_tail). A log that lost acknowledged entries
 /// without knowing looks the same.
 ///
 /// The state machine holds only committed entries. So the reset loses no committed entry: entries that conflict with
@@ -239,5 +239,5 @@ impl LogSource<'_> {
     }
 }
 
-/// How much is read at once.
+/// How many bytes are read at once.
 const READ_BYTES: u64 = 4 << 20;

@@ -11,7 +11,7 @@ pub(crate) struct Retention {
     snapshots: SnapshotSupport,
     /// Whether the log may have the only copy of a configuration.
     watches_memberships: bool,
-    /// The first such entry.
+    /// The first configuration entry that may be the only copy.
     membership: Option<LogIndex>,
     /// The ticks before which an alarm isn't repeated.
     next_long_log: u64,
@@ -23,7 +23,8 @@ impl Retention {
         Self { snapshots, watches_memberships: false, membership: None, next_long_log: 0, next_snapshot: 0 }
     }
 
-    /// The state machine isn't known to store configurations; `first` is the first one in the log.
+    /// Watches for configuration entries, since the state machine isn't known to store them. `first` is the first one
+    /// in the log.
     pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<Alarm> {
         // A snapshot includes its configuration, so a program with snapshots stores it.
         self.watches_memberships = self.snapshots != SnapshotSupport::Provided;
@@ -31,7 +32,7 @@ impl Retention {
         self.membership.map(|index| Alarm::UnstoredMembership { index })
     }
 
-    /// The log was cut at `truncate_from`, and then took `entries`.
+    /// Records that the log was truncated at `truncate_from`, and that `entries` were then appended.
     pub(crate) fn appended(&mut self, truncate_from: Option<LogIndex>, entries: &[Entry]) -> Option<Alarm> {
         self.membership.take_if(|index| truncate_from.is_some_and(|from| from <= *index));
         if !self.watches_memberships || self.membership.is_some() {
@@ -50,7 +51,8 @@ impl Retention {
         held_by_all.min(before_membership)
     }
 
-    /// The log exceeds its bounds, and the policy would drop the entries through `excess`.
+    /// Returns an alarm, if one is due, for a log that exceeds its limits. The policy would drop the entries through
+    /// `excess`.
     pub(crate) fn exceeded(&mut self, now: u64, excess: LogIndex, held_by_all: LogIndex) -> Option<Alarm> {
         let floor = self.floor(held_by_all);
         (floor < excess && is_due(&mut self.next_long_log, now)).then(|| {
@@ -59,7 +61,7 @@ impl Retention {
         })
     }
 
-    /// The leader offers a snapshot.
+    /// Returns an alarm, if one is due, when the leader offers a snapshot.
     pub(crate) fn snapshot_wanted(&mut self, now: u64) -> Option<Alarm> {
         (self.snapshots == SnapshotSupport::Absent && is_due(&mut self.next_snapshot, now)).then_some(Alarm::NoSnapshot)
     }

@@ -1,25 +1,26 @@
 //! Rollback detection: a starting node compares its disks with the high-water marks that its peers remember.
 //!
-//! A starting node first asks all other members for their marks. Until the answers arrive, the node exchanges no other
-//! messages, and so neither votes nor acknowledges entries. The node waits for all members that are reachable within an
-//! election timeout, but not for offline members. Offline members are asked when they connect: before a peer has
-//! answered, no messages of consensus pass between the peer and the node. The marks of a peer are therefore only from
+//! A starting node first asks all other members for their marks. Until the responses arrive, the node exchanges no
+//! other messages, and so neither votes nor acknowledges entries. The node waits for all members that are reachable
+//! within an election timeout, but not for offline members. Offline members are asked when they connect: before a peer
+//! has responded, no consensus messages pass between the peer and the node. The marks of a peer are therefore only from
 //! earlier runs of the node, and are compared with the state of the disks at the start. A peer that received a promise
 //! is never asked to accept a different promise.
 //!
-//! A node that lacks part of its past takes no part any more and can't be repaired: replace the node.
+//! A node that has lost durable state no longer participates, and can't be repaired: replace the node.
 //!
 //! The check does not find a rollback in these cases:
 //!
 //! - All peers that remember the lost state are offline, or forgot the state because they stopped within a second after
 //!   learning it.
-//! - The disks were rolled back to a time before the node had peers, so that the node waits for no answer.
+//! - The disks were rolled back to a time before the node had peers, so that the node waits for no response.
 //! - In the last term, a loss is found only if the log has become shorter.
 //! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader
-//!   stands still while a member is offline.
+//!   doesn't advance while a member is offline.
 //! - A copy passes the check beside the running node, and falls behind only afterwards: each peer is asked once.
 //!   The peers refuse such a copy instead (`CloneDetector` of `blockraft-peers`).
-//! - A machine went back in time with its memory, as virtual machines do: the node doesn't start anew, and asks nobody.
+//! - A machine was rolled back together with its memory, as virtual machines can be: the node doesn't restart, and asks
+//!   nobody.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +29,7 @@ use thiserror::Error;
 
 use crate::high_water::HighWaterMark;
 
-/// The answers of peers about earlier runs of the node.
+/// Collects the high-water marks that peers remember from earlier runs of the node, and compares them with its disks.
 #[derive(Debug)]
 pub struct RollbackCheck {
     node: NodeId,
@@ -68,23 +69,23 @@ impl RollbackCheck {
         Self { node, own, awaited: others, responded: BTreeSet::new() }
     }
 
-    /// The members that have yet to answer.
+    /// The members that have yet to respond.
     pub fn awaited(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.awaited.iter().copied()
     }
 
-    /// Whether all awaited members have answered.
+    /// Whether all awaited members have responded.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.awaited.is_empty()
     }
 
-    /// Ends the wait: the node takes part from now on, with the peers that have answered.
+    /// Ends the wait: the node takes part from now on, with the peers that have responded.
     pub fn take_part(&mut self) {
         self.awaited.clear();
     }
 
-    /// Whether this node may exchange messages of consensus with `peer`.
+    /// Whether this node may exchange consensus messages with `peer`.
     ///
     /// Otherwise the peer must be asked first.
     #[must_use]
@@ -95,7 +96,7 @@ impl RollbackCheck {
     /// Records the mark that `by` remembers; the default if `by` remembers none.
     ///
     /// # Errors
-    /// The disks of the node are behind `remembered`, and it must take no part any more.
+    /// The disks of the node are behind `remembered`, and it must no longer participate.
     pub fn respond(&mut self, by: NodeId, remembered: HighWaterMark) -> Result<(), RolledBack> {
         if self.own.lacks(remembered) && !self.has_responded(by) {
             return Err(RolledBack { node: self.node, by, remembered, own: self.own });

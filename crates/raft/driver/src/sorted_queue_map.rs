@@ -1,4 +1,4 @@
-//! A map for keys that come in ascending order and leave in nearly the same order.
+//! A map for keys that are inserted in ascending order and removed in nearly the same order.
 
 use std::collections::VecDeque;
 
@@ -39,7 +39,7 @@ impl<K: Ord + Copy, V> SortedQueueMap<K, V> {
         self.pairs.drain(index..).map(|(_, value)| value)
     }
 
-    /// Removes the values up to `last` that `is_taken` names, and returns them in order.
+    /// Removes the values up to `last` for which `is_taken` is true, and returns them in order.
     pub(crate) fn extract(&mut self, last: K, is_taken: impl Fn(K, &V) -> bool) -> Vec<V> {
         let taken = |(key, value): &(K, V)| *key <= last && is_taken(*key, value);
         if !self.pairs.iter().take_while(|(key, _)| *key <= last).any(taken) {

@@ -40,8 +40,8 @@ pub trait StateMachine: Send + 'static {
     ///
     /// Read once, when the driver starts, and used in place of [`DriverParts::membership`](crate::DriverParts). `Some`
     /// promises that [`flush`](Self::flush) stores the configuration with the state, and so does a `membership_index`
-    /// above zero in the parts. Without that promise, the log of a gate
-    /// [without snapshots](crate::SnapshotSupport::Absent) is compacted only up to the first change of members.
+    /// above zero in the parts. Without that promise, the log of a gate [without
+    /// snapshots](crate::SnapshotSupport::Absent) is compacted only up to the first membership change.
     fn stored_membership(&self) -> Option<(LogIndex, Membership)> {
         None
     }
@@ -59,9 +59,9 @@ pub trait StateMachine: Send + 'static {
     /// Whether [`apply`](Self::apply) usually takes only microseconds for `entries`, and waits for no write to a
     /// disk. By default never.
     ///
-    /// A loop that [runs as a future](crate::ApplyMode::Thread) applies such entries itself while
-    /// the apply thread is idle, which saves two switches of threads. Meanwhile the driver sends no heartbeat. If that
-    /// call fails, the loop also drops the state machine.
+    /// A loop that [runs as a future](crate::ApplyMode::Thread) applies such entries itself while the apply thread is
+    /// idle, which saves two thread switches. Meanwhile the driver sends no heartbeat. If that call fails, the loop
+    /// also drops the state machine.
     fn is_quick(&self, _entries: &[Entry]) -> bool {
         false
     }
@@ -74,10 +74,10 @@ pub trait StateMachine: Send + 'static {
         1
     }
 
-    /// Replaces the state by the gate's snapshot at `anchor`, which lies complete beside the present state.
+    /// Replaces the state by the gate's snapshot at `anchor`, which is completely stored next to the current state.
     ///
-    /// The new state must be durable on return, since the log is reset to `anchor` then. A crash on the way must leave
-    /// either state whole. The default refuses; keep it if the gate never provides snapshots.
+    /// The new state must be durable on return, since the log is reset to `anchor` then. A crash during the call must
+    /// leave either the old or the new state intact. The default refuses; keep it if the gate never provides snapshots.
     ///
     /// Store with the new state that it came from an installation. After a crash before the log's reset, the member
     /// starts only if the program calls [`reconcile`](crate::reconcile) first.

@@ -1,4 +1,4 @@
-//! A member seen from outside, for people and metrics.
+//! A member's status, for operators and metrics.
 
 use std::collections::BTreeMap;
 

@@ -10,7 +10,8 @@ use crate::state_machine::{ApplyError, FlushError, InstallError};
 
 /// Why a driver stopped.
 ///
-/// All reasons but [`Shutdown`](Self::Shutdown) and [`Cancelled`](Self::Cancelled) need an operator: the process should end.
+/// All reasons but [`Shutdown`](Self::Shutdown) and [`Cancelled`](Self::Cancelled) need an operator: the process should
+/// exit.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum StopReason {
@@ -39,14 +40,15 @@ pub enum StopReason {
         #[source]
         source: Arc<ResetError>,
     },
-    /// The state machine can't take a snapshot.
+    /// The state machine can't install a snapshot.
     #[error("the state machine stopped")]
     InstallFailed {
-        /// Why.
+        /// The state machine's error.
         #[source]
         source: Arc<InstallError>,
     },
-    /// Committed entries can't be read back from the log before they are applied. The other members go on without this one.
+    /// Committed entries can't be read back from the log before they are applied. The other members continue without
+    /// this one.
     #[error("committed entries can't be read back (check the disk, and replace this member if it doesn't start again)")]
     ReadFailed {
         /// The log's error.
@@ -63,7 +65,7 @@ pub enum StopReason {
     /// The state machine can't be made durable.
     #[error("the state machine stopped")]
     FlushFailed {
-        /// Why.
+        /// The state machine's error.
         #[source]
         source: Arc<FlushError>,
     },
@@ -82,7 +84,7 @@ pub enum StopReason {
         #[source]
         source: Arc<dyn core::error::Error + Send + Sync>,
     },
-    /// The member must take no part any more; see [`DriverHandle::fail_member`](crate::DriverHandle::fail_member).
+    /// The member must no longer participate; see [`DriverHandle::fail_member`](crate::DriverHandle::fail_member).
     #[error("this member may no longer participate in the group")]
     MemberUnfit {
         /// The reason.

@@ -1,4 +1,4 @@
-//! Writes on their way to the log, in order: batches, and resets that wait for the state machine's snapshot.
+//! Pending log writes, in order: batches, and resets that wait for the state machine's snapshot.
 //!
 //! A reset drops entries. If the state machine had not taken over their effects before, the next power cut would lose
 //! them. So a reset, and every batch behind it, waits for the installation of the snapshot.
@@ -32,7 +32,7 @@ impl LogWrites {
         }
     }
 
-    /// The state machine has the snapshot at `anchor`, durably.
+    /// Records that the state machine has durably installed the snapshot at `anchor`.
     pub(crate) fn installed(&mut self, anchor: Anchor, effects: &mut Vec<Effect>) {
         let is_next = |write: &mut LogWrite| matches!(write, LogWrite::Reset(awaited) if *awaited == anchor);
         if self.waiting.pop_front_if(is_next).is_some() {

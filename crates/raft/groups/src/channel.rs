@@ -28,7 +28,7 @@ pub(crate) struct ChannelSender {
 #[derive(Debug, Default)]
 struct PendingTransfers {
     newest: u64,
-    /// The callers that wait to hear whether the peer has taken their transfer.
+    /// The callers that wait for the peer to accept or refuse their transfer.
     waiting: BTreeMap<u64, oneshot::Sender<bool>>,
 }
 
@@ -136,7 +136,7 @@ impl ChannelReceiver {
         self.connection.strong_count() > 0
     }
 
-    /// Takes a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
+    /// Receives a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
     pub(crate) fn take_piece(&mut self, number: u32, offset: usize, length: usize, piece: Bytes) {
         let arriving = self.arriving.take();
         if offset == 0 && piece.len() == length {

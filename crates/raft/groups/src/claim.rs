@@ -9,7 +9,7 @@ use tokio_util::sync::DropGuard;
 use crate::registry::Registry;
 use crate::router::Router;
 
-/// What the handles of a host share with its groups. The host stops when the last of them is gone.
+/// The state that a host's handles share with its groups. The host stops when the last of them is dropped.
 #[derive(Debug)]
 pub(crate) struct SharedHost {
     pub(crate) router: Arc<Router>,
@@ -26,7 +26,7 @@ pub(crate) struct GroupClaim {
 }
 
 impl GroupClaim {
-    /// `None` while the group has another claim.
+    /// Claims `group`. Returns `None` while it is already claimed.
     pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
         let is_free = host.claimed.lock().insert(group.to_owned());
         is_free.then(|| Self { host: Arc::clone(host), group: group.to_owned() })

@@ -1,4 +1,4 @@
-//! The place of one group's member on a host.
+//! The directory and transport for one group's member on a host.
 
 use std::io;
 use std::panic::resume_unwind;
@@ -13,7 +13,7 @@ use tracing::{Instrument, error_span};
 use crate::claim::GroupClaim;
 use crate::member::MemberTransport;
 
-/// The place of a member on a [`Host`](crate::Host): its directory and its transport. It serves for one start.
+/// A member's slot on a [`Host`](crate::Host): its directory and its transport. It can be used for one start.
 ///
 /// Call [`start`](Self::start). To wrap the member's transport, use the group as a [`TransportOpener`] instead.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl Group {
         // At this level, a filter that keeps any of the events also keeps their span.
         let span = error_span!(parent: None, "group", name);
         let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
-        // A task keeps the claim even if the caller leaves, while another thread still opens the directory.
+        // A task keeps the claim even if the caller drops the future, while another thread still opens the directory.
         let start = tokio::spawn(builder.transport(self).start_with(rand::make_rng(), spawn).instrument(span));
         let node = start.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         if has_metrics {

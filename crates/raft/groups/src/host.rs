@@ -32,7 +32,7 @@ pub struct Host {
     id: HostId,
     address: PeerAddress,
     shared: Arc<SharedHost>,
-    /// Simulations do without threads.
+    /// False in simulations, which run without threads.
     has_threads: bool,
 }
 
@@ -109,8 +109,8 @@ impl Host {
         }
     }
 
-    /// Disconnects from the host `id`, stops dialling it, and refuses its members. Those that their groups have removed
-    /// are still told so.
+    /// Disconnects from the host `id`, stops dialling it, and refuses its members. Members that their groups have
+    /// removed are still notified of the removal.
     pub fn remove_host(&self, id: HostId) {
         let router = &self.shared.router;
         let mut state = router.state.lock();
@@ -163,7 +163,8 @@ impl Host {
         self.shared.router.close().await;
     }
 
-    /// The claim lasts until `work` has ended, even if the caller has left.
+    /// Runs `work` with a claim on the group. The claim lasts until `work` has finished, even if the caller drops the
+    /// future.
     async fn with_claim<T: Send + 'static>(
         &self,
         name: &str,

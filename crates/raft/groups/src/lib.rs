@@ -1,7 +1,8 @@
 //! Runs many Raft groups in one process, over one transport: one port and one secret for all of them.
 //!
 //! A [`Host`] owns the transport and a directory. Each [`Group`] on it is an ordinary
-//! [`RaftNode`](blockraft_raft::RaftNode) with its own log, members and queues. Groups start and end while the host runs.
+//! [`RaftNode`](blockraft_raft::RaftNode) with its own log, members and queues. Groups start and stop while the host
+//! runs.
 //!
 //! # Guides
 //!
@@ -9,7 +10,8 @@
 //!
 //! # Dependencies
 //!
-//! Layer 6, built on `blockraft-raft` and `blockraft-raft-metrics`. It works with any transport, and needs none of ours.
+//! The crate builds on `blockraft-raft` and `blockraft-raft-metrics`. It works with any transport, and needs none of
+//! ours.
 //!
 //! # Design
 //!

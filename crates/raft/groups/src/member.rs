@@ -110,7 +110,7 @@ impl Transport for MemberTransport {
         })
     }
 
-    /// Knows the members that have a channel to this one.
+    /// The probe finds only members that have a channel to this one.
     async fn probe(&self, address: &PeerAddress) -> Probe {
         let host = self.router.state.lock().hosts.get(address).copied();
         let leads_there =
@@ -135,5 +135,5 @@ impl Drop for MemberTransport {
     }
 }
 
-/// Twice the bytes that a peer has in flight.
+/// The limit for received transfers that aren't read yet: twice the bytes that a peer has in flight.
 const UNREAD_BULK_BYTES_MAX: u32 = 16 << 20;

@@ -8,7 +8,8 @@ use blockraft_types::{BootNonce, Incarnation, NodeId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// Names a channel. The dialling host counts up from a random number, so an id never returns, not even after a restart.
+/// Identifies a channel. The dialling host counts up from a random number, so an id is never reused, not even after a
+/// restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ChannelId(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 
@@ -90,5 +91,5 @@ impl HostMessage {
     }
 }
 
-/// No message that has bytes behind it is longer.
+/// The maximum encoded size of a message that is followed by raw bytes.
 pub(crate) const PREFIX_BYTES_MAX: usize = 32;

@@ -29,7 +29,7 @@ pub(crate) struct Registry {
     _data: DataPath,
 }
 
-/// What a host knows about one group.
+/// A host's record of one group.
 #[derive(Clone, Copy, Debug, Default)]
 struct GroupRecord {
     stored: Option<NodeId>,

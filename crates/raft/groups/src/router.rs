@@ -79,7 +79,7 @@ impl Router {
         }
     }
 
-    /// `None` if the message is outdated.
+    /// Handles a message from `host`. Returns `None` if the message is outdated.
     fn take_message(&self, host: NodeId, message: HostMessage, rest: Bytes) -> Option<()> {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
@@ -101,7 +101,7 @@ impl Router {
         Some(())
     }
 
-    /// `None` if the transfer is outdated or unknown.
+    /// Handles a transfer from `host`. Returns `None` if the transfer is outdated or unknown.
     fn take_transfer(&self, host: NodeId, Bulk { header, body }: Bulk) -> Option<()> {
         let (message, header) = HostMessage::decode(&header)?;
         let mut state = self.state.lock();

@@ -36,7 +36,7 @@ pub(crate) struct HostLink {
     pub(crate) is_confirmed: Arc<Mutex<bool>>,
 }
 
-/// Dropping a member closes its transport.
+/// A running member. Dropping it closes the member's transport.
 #[derive(Debug)]
 pub(crate) struct HostedMember {
     pub(crate) own: Peer,
@@ -68,7 +68,7 @@ impl HostState {
             let connections = &member.queues.connections;
             for (to, dial) in member.dials.iter_mut().filter(|(to, _)| connections.connected(**to).is_none()) {
                 let Some(link) = self.hosts.get(&dial.address).and_then(|host| self.links.get(host)) else { continue };
-                // A repetition keeps the channel, so that a reply counts however long it takes.
+                // A repeated dial keeps its channel id, so that a reply counts however long it takes.
                 dial.pending.take_if(|(host, _)| *host != link.window.host);
                 let (_, channel) = *dial.pending.get_or_insert_with(|| {
                     self.newest_channel = self.newest_channel.wrapping_add(1);
@@ -108,7 +108,8 @@ impl HostState {
                 Err(reason) => DialVerdict::Refused(PeerIdentity(member.own), reason),
                 Ok(()) => {
                     if member.open(link, channel, from, from.node).is_err() {
-                        // An earlier channel stays. If the dialler has lost that one, this reply makes it say so.
+                        // An earlier channel is kept. If the dialling host has lost that channel, this reply makes it
+                        // report the loss.
                         channel = member.queues.connections.route(from.node)?.channel;
                     }
                     DialVerdict::Accepted(PeerIdentity(member.own))
@@ -159,7 +160,7 @@ impl HostedMember {
         self.policy.admit(peer) == Err(IdentityRefusal::Removed)
     }
 
-    /// Does nothing unless the reply is for a pending dial.
+    /// Handles the reply to a dial. Does nothing unless that dial is pending.
     fn take_reply(&mut self, link: &mut HostLink, channel: ChannelId, verdict: DialVerdict) {
         let pending = Some((link.window.host, channel));
         let Some((&to, dial)) = self.dials.iter().find(|(_, dial)| dial.pending == pending) else { return };
@@ -186,7 +187,7 @@ impl HostedMember {
         }
     }
 
-    /// Uses a task of its own, because a removed member writes that to its disk.
+    /// Reports a refusal to the member on a separate task, because a removed member writes the report to its disk.
     fn report_refusal(&self, by: Peer, reason: IdentityRefusal) {
         let policy = Arc::clone(&self.policy);
         if reason != IdentityRefusal::Removed || policy.heeds_removal_by(by.node, by.incarnation) {
@@ -194,7 +195,7 @@ impl HostedMember {
         }
     }
 
-    /// Connects `peer` in the place of any earlier process.
+    /// Opens a channel to `peer`, which replaces the channel to any earlier process of that node.
     fn open(&mut self, link: &mut HostLink, channel: ChannelId, peer: Peer, dialler: NodeId) -> Result<(), OpenError> {
         let sender = Arc::new(ChannelSender::new(channel, Arc::clone(&link.window)));
         let connection = self.queues.connections.open(peer, dialler, Arc::clone(&sender))?;

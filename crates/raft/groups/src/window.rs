@@ -27,7 +27,7 @@ pub(crate) struct SendWindow {
     flow: Mutex<FlowState>,
 }
 
-/// Positions are totals of bytes since the connection began.
+/// The flow control state of a connection. Positions are byte totals since the connection began.
 #[derive(Debug)]
 struct FlowState {
     sent: u64,
@@ -105,7 +105,8 @@ impl FlowState {
         let in_flight = self.sent - self.confirmed;
         let delivered = position - self.confirmed;
         self.confirmed = position;
-        // A delay that the smallest window doesn't avoid is the path's own, which may have become longer.
+        // A delay that persists with the smallest window comes from the network path itself, whose latency may have
+        // grown.
         let is_smallest = self.limit == LIMIT_MIN || in_flight < LIMIT_MIN / 2;
         self.base_round_trip = if is_smallest { round_trip } else { round_trip.min(self.base_round_trip) };
         // Over one round trip, the limit halves or grows by a quarter. A limit that isn't used doesn't grow.
@@ -117,13 +118,13 @@ impl FlowState {
     }
 }
 
-/// A small part of the shortest election timeout.
+/// The queueing delay above which the window shrinks: a small part of the shortest election timeout.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(10);
 
-/// Takes 52 ms at 10 Mbit/s.
+/// The smallest window. Sending it takes 52 ms at 10 Mbit/s.
 const LIMIT_MIN: u64 = 64 << 10;
 
-/// Below the 8 MiB that our transports queue for a peer.
+/// The largest window: below the 8 MiB that our transports queue for a peer.
 const LIMIT_MAX: u64 = 6 << 20;
 
 const MARK_INTERVAL_BYTES: u64 = LIMIT_MIN / 4;

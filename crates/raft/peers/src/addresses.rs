@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 /// Gives the transport the addresses named by configurations, and drops removed nodes, until the driver stops.
 ///
-/// The owner sets the addresses of the `fixed` nodes, and those that no configuration names.
+/// The caller sets the addresses of the `fixed` nodes, and those that no configuration names.
 pub async fn keep_addresses(
     local_id: NodeId,
     mut memberships: watch::Receiver<ActiveMembership>,
@@ -31,11 +31,12 @@ pub async fn keep_addresses(
             let removed: BTreeSet<NodeId> = peers.filter(|node| membership.is_removed(*node)).collect();
             for node in removed {
                 info!(peer = node.0, "peer_removed");
-                // Removed before this start, perhaps by a forced recovery: only a refused dial tells the node.
+                // The node was removed before this start, perhaps by a forced recovery. It learns of that only when its
+                // dial is refused.
                 if !known.remove(&node) && !farewells.contains_key(&node) {
                     transport.set_peer(node, None);
                 }
-                // A leader may still be telling the node of its removal.
+                // A leader may still be notifying the node of its removal.
                 farewells.entry(node).or_insert_with(|| Instant::now() + FAREWELL);
             }
         }
@@ -67,7 +68,7 @@ pub fn set_addresses(local_id: NodeId, membership: &Membership, transport: &dyn 
     }
 }
 
-/// How long the connection to a removed node is kept: longer than a leader goes on telling it.
+/// How long the connection to a removed node is kept: longer than a leader keeps notifying the node of its removal.
 const FAREWELL: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

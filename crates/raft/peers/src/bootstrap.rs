@@ -1,13 +1,13 @@
-//! The rule by which empty members form a cluster, without I/O.
+//! The rule by which empty members bootstrap a cluster, without I/O.
 //!
-//! A first configuration needs all listed members empty at once. Only the first of the list founds it. The others take
-//! their identity from a member that runs.
+//! The first configuration requires that all listed members are empty at the same time. Only the first member in the
+//! list creates it. The others take their identity from a running member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_types::Incarnation;
 
-/// The state of an empty member. `K` names a member in the list.
+/// The bootstrap state of an empty member. `K` identifies a member in the list.
 #[derive(Debug)]
 pub struct Bootstrap<K> {
     own: K,
@@ -17,14 +17,14 @@ pub struct Bootstrap<K> {
     all_empty: Option<BTreeMap<K, Incarnation>>,
 }
 
-/// The answer of another member.
+/// Another member's response to a bootstrap query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BootstrapResponse {
     /// The member is empty, and has the same list.
     Empty(Incarnation),
     /// The member belongs to a cluster.
     Running {
-        /// Whether the first configuration, or a committed one, has the asker's incarnation.
+        /// Whether the first configuration, or a committed one, has the requester's incarnation.
         names_us: bool,
     },
 }
@@ -32,9 +32,9 @@ pub enum BootstrapResponse {
 /// The next step of an empty member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BootstrapDecision<K> {
-    /// Take the identity from the answer of this member.
+    /// Take the identity from this member's response.
     Join(K),
-    /// Store this first configuration, and answer as a running member afterwards.
+    /// Store this first configuration, and respond as a running member afterwards.
     Found(BTreeMap<K, Incarnation>),
     /// The cluster exists without this incarnation. Ask again until it is added.
     AwaitAdmission,
@@ -46,13 +46,15 @@ pub enum BootstrapDecision<K> {
 }
 
 impl<K: Ord + Clone> Bootstrap<K> {
-    /// A member that has asked nobody yet. It founds nothing unless `listed` begins with `own`.
+    /// Creates the state of a member that has asked nobody yet. It bootstraps the cluster only if `listed` begins with
+    /// `own`.
     #[must_use]
     pub const fn new(own: K, incarnation: Incarnation, listed: BTreeSet<K>) -> Self {
         Self { own, incarnation, listed, all_empty: None }
     }
 
-    /// Takes the usable answers of a round, which must have begun after the end of the previous round.
+    /// Decides the next step from the usable responses of a round, which must have begun after the end of the previous
+    /// round.
     pub fn decide(&mut self, round: &BTreeMap<K, BootstrapResponse>) -> BootstrapDecision<K> {
         let before = self.all_empty.take();
         if let Some((member, _)) =
@@ -77,8 +79,8 @@ impl<K: Ord + Clone> Bootstrap<K> {
                 empty.insert(member.clone(), incarnation);
             }
         }
-        // The answers of one round come at different times, and a volume may be formatted or wiped in between. Two equal
-        // rounds show a moment at which all volumes were empty.
+        // The responses of one round arrive at different times, and a volume may be formatted or wiped in between. Two
+        // equal rounds show a moment at which all volumes were empty.
         if self.listed.first() == Some(&self.own) && before.as_ref() == Some(&empty) {
             return BootstrapDecision::Found(empty);
         }

@@ -1,4 +1,4 @@
-//! The processes of every member heard in consensus: if two run as one node, one must exit.
+//! Detects two processes that run as the same node, so that one of them exits.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -6,23 +6,24 @@ use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, NodeId};
 use parking_lot::{Mutex, MutexGuard};
 
-/// The processes of every member that took part in consensus, as heard by this node.
+/// Tracks the processes of each member from which this node has received consensus messages.
 ///
-/// Connections and pre-votes don't count: the process may run on an old copy of the data directory, and ends once it
-/// hears the high-water marks of other members. A process heard in consensus had everything that this node remembered
-/// at the time. The earlier process lacks all later promises, and must no longer take part.
+/// Connections and pre-votes don't count: the process may run on an old copy of the data directory, and exits once it
+/// receives the high-water marks of other members. A process that sent a consensus message had everything that this
+/// node remembered at the time. The earlier process of that member lacks all later promises, and must no longer
+/// participate.
 ///
-/// A process that has only asked for its mark is superseded as soon as another process raises the mark: the answer was
-/// too low then, and a later vote could rest on a short log.
+/// A process that has only asked for its mark is superseded as soon as another process raises the mark: the mark in its
+/// response is then too low, and a later vote could be based on a short log.
 ///
 /// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::met_beside).
 #[derive(Debug, Default)]
 pub struct CloneDetector {
-    /// The newest first.
+    /// The boot nonces of each member's processes, the newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
     /// Processes that have asked for their marks and not yet taken part, the newest first.
     requesters: Mutex<VecDeque<Peer>>,
-    /// Processes that connected beside a running process of their node, the newest first.
+    /// Processes that connected while another process of their node was running, the newest first.
     copies: Mutex<VecDeque<Peer>>,
 }
 
@@ -39,15 +40,16 @@ impl CloneDetector {
         }
     }
 
-    /// Records that `peer` was told its high-water mark.
+    /// Records that `peer` was sent its high-water mark.
     pub(crate) fn asked(&self, peer: Peer) {
         remember(&mut self.requesters.lock(), peer);
     }
 
     /// Records that `newcomer` connected while `running`, another process of its node, was connected and still responded.
     ///
-    /// Returns whether the newcomer must give way. It is superseded for good only if `running` takes part. A follower
-    /// may have heard neither process, and may meet them in another order than the leader: both would then exit.
+    /// Returns whether the newcomer must be refused. It is superseded for good only if `running` takes part. A follower
+    /// may have received consensus messages from neither process, and may see them connect in a different order than
+    /// the leader does: both would then exit.
     pub(crate) fn met_beside(&self, newcomer: Peer, running: Peer) -> bool {
         let gives_way = !self.takes_part(newcomer) && !self.is_superseded(running);
         if gives_way && self.takes_part(running) {
@@ -60,7 +62,7 @@ impl CloneDetector {
         self.lock().get(&peer.node).is_some_and(|starts| starts.front() == Some(&peer.boot))
     }
 
-    /// Records that `member` has raised its mark, which supersedes other processes that were told the lower mark.
+    /// Records that `member` has raised its mark, which supersedes other processes that were sent the lower mark.
     ///
     /// A restart supersedes no new process: a transport delivers no frame of a connection after its replacement.
     pub(crate) fn advanced(&self, member: Peer) {
@@ -77,7 +79,7 @@ impl CloneDetector {
         });
     }
 
-    /// Whether another process of the same node has taken the place of `peer`.
+    /// Whether another process of the same node has replaced `peer`.
     #[must_use]
     pub(crate) fn is_superseded(&self, peer: Peer) -> bool {
         let is_copy = self.copies.lock().contains(&peer);
@@ -103,7 +105,7 @@ fn remember(processes: &mut VecDeque<Peer>, peer: Peer) {
 /// Processes remembered per member. A process with as many successors counts as new.
 const STARTS_REMEMBERED: usize = 16;
 
-/// Askers remembered, and copies remembered, of all nodes together.
+/// How many requesters, and how many copies, are remembered for all nodes together.
 const PROCESSES_REMEMBERED: usize = 256;
 
 #[cfg(test)]

@@ -45,7 +45,8 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     }
 }
 
-/// Tells `to`, ahead of an explicit transfer, to keep the leadership. A later report is lost if its sender stops at once.
+/// Tells `to`, ahead of an explicit transfer, to keep the leadership. A report sent after the transfer would be lost if
+/// its sender stopped at once.
 pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &PeerRequests<SM, G>, to: NodeId) {
     let shared = &requests.shared;
     if shared.driver.priorities_differ() {

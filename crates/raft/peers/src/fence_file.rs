@@ -1,4 +1,4 @@
-//! The file that keeps a [fence](crate::RemovalFence) up over restarts.
+//! The file that persists a [fence](crate::RemovalFence) across restarts.
 //!
 //! It is one line, with the version of the format and the voter that reported the removal: `v1 reported by node 7`.
 

@@ -4,9 +4,9 @@
 //! the entry to the sender. The head of such an entry states a length of zero, but keeps its digest, by which the sender finds
 //! the body. The driver then verifies the entry like any other.
 //!
-//! A body is omitted only once, so every repetition is complete. A sender that no longer has it turns the append into a
-//! probe for the append's last entry. It refuses that probe, and the leader repeats the entries: at once, or, if it was
-//! still probing that member, as after a lost append.
+//! A body is omitted only once, so every retransmission is complete. A sender that no longer has it turns the append
+//! into a probe for the append's last entry. It refuses that probe, and the leader repeats the entries: at once, or, if
+//! it was still probing that member, as after a lost append.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tracing::debug;
 
-/// The bodies of open forwards, which share their memory with those forwards.
+/// The bodies of pending forwarded batches. They share their memory with the forward requests.
 #[derive(Debug, Default)]
 pub(crate) struct ForwardedBodies {
     /// This member's forwards, by the counters of their tickets.
@@ -26,7 +26,7 @@ pub(crate) struct ForwardedBodies {
     received: Mutex<BTreeSet<BodyOrigin>>,
 }
 
-/// The sender of a body, and the body's place in memory, which an entry keeps until the log is read from disk.
+/// The sender of a body, and the body's address in memory, which an entry keeps until the log is read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct BodyOrigin {
     sender: NodeId,
@@ -34,14 +34,14 @@ struct BodyOrigin {
     length: usize,
 }
 
-/// While it exists, this member can fill in a body.
+/// While this guard exists, this member can fill in the body of a batch that it forwarded.
 #[derive(Debug)]
 pub(crate) struct SentBodyGuard<'a> {
     bodies: &'a ForwardedBodies,
     counter: u64,
 }
 
-/// While it exists, the leader may omit a body.
+/// While this guard exists, the leader may omit the body from an append to the member that forwarded it.
 #[derive(Debug)]
 pub(crate) struct ReceivedBodyGuard {
     bodies: Arc<ForwardedBodies>,

@@ -4,11 +4,13 @@
 //! a refusal. The node sees a peer only once both ends have greeted. Notices are repeated until then, as frames may be
 //! lost.
 //!
-//! A process that displaces a connected process of its node is greeted a second later. If the displaced process reconnects
-//! meanwhile, the newcomer is no restart, and one of the two is a copy. The policy can then refuse the newcomer before it takes
-//! part. If the policy can't tell which is the copy, the newcomer waits for as long as the other process keeps returning.
+//! A process that displaces a connected process of its node is greeted a second later. If the displaced process
+//! reconnects meanwhile, the newcomer isn't a restart, and one of the two is a copy. The policy can then refuse the
+//! newcomer before it takes part. If the policy can't tell which is the copy, the newcomer waits for as long as the
+//! other process keeps returning.
 //!
-//! A peer whose newest version is below this node's oldest is never shown. Without a policy, only versions are checked.
+//! A peer whose newest version is below this node's oldest is never exposed to the node. Without a policy, only
+//! versions are checked.
 
 use core::ops::RangeInclusive;
 use core::time::Duration;
@@ -26,7 +28,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use tracing::error;
 
-/// A transport that shows only admitted peers.
+/// A transport that exposes only admitted peers.
 #[derive(Debug)]
 pub struct GuardedTransport {
     inner: Arc<dyn Transport>,
@@ -38,7 +40,7 @@ pub struct GuardedTransport {
     takeovers: Mutex<BTreeMap<NodeId, ConnectionTakeover>>,
 }
 
-/// A process has taken the connection of another process of its node.
+/// Records that a process has taken over the connection of another process of the same node.
 #[derive(Clone, Copy, Debug)]
 struct ConnectionTakeover {
     displaced: Peer,
@@ -73,9 +75,10 @@ impl GuardedConnection {
 }
 
 impl GuardedTransport {
-    /// Shows the peers that `policy` admits, once they have greeted with at least the oldest of `versions`.
+    /// Wraps `inner`, and exposes only the peers that `policy` admits, once they have greeted with at least the oldest
+    /// of `versions`.
     ///
-    /// Notices are handled only while somebody receives.
+    /// Notices are handled only while a task receives from the transport.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, versions: RangeInclusive<u16>) -> Self {
         Self::with_policy(inner, Some(policy), versions)
@@ -108,7 +111,7 @@ impl GuardedTransport {
             let next_repeat = self.links.lock().values().filter_map(GuardedConnection::next_repeat).min();
             let incoming = match next_repeat {
                 None => self.inner.receive().await,
-                // Before the next frame, or a stream of frames would hold the notices up.
+                // Send due notices before the next frame, or a stream of frames would delay them.
                 Some(due) if due <= Instant::now() => {
                     self.repeat_notices();
                     continue;
@@ -173,7 +176,7 @@ impl GuardedTransport {
         self.takeover(peer.node).is_some_and(|takeover| takeover.newcomer == peer)
     }
 
-    /// The process that is connected in the place of `peer`. Events arrive later than the changes that they report.
+    /// The process that is connected instead of `peer`. Events arrive later than the changes that they report.
     fn successor_of(&self, peer: Peer) -> Option<Peer> {
         let mut connected = self.inner.peers().into_iter().filter_map(|status| status.connected);
         connected.find(|other| other.node == peer.node && *other != peer)
@@ -187,7 +190,7 @@ impl GuardedTransport {
         }
     }
 
-    /// Lets the policy judge the newcomer of a takeover if `peer` is the displaced process, and has reconnected since.
+    /// Lets the policy check the newcomer of a takeover if `peer` is the displaced process, and has reconnected since.
     fn note_connection(&self, peer: Peer) {
         let (Some(policy), Some(takeover)) = (&self.policy, self.takeover(peer.node)) else { return };
         if peer == takeover.newcomer {
@@ -232,7 +235,7 @@ impl GuardedTransport {
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
-                // Also during its greeting, an admitted process has the earlier claim.
+                // An admitted process has precedence over a newcomer, even before its greeting is complete.
                 let had_claim =
                     |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
                 if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {
@@ -269,7 +272,7 @@ impl GuardedTransport {
         if is_admitted { self.check_version(from, u16::from_le_bytes([low, high])) } else { None }
     }
 
-    /// Ends the greeting of an admitted peer whose newest version is `version`.
+    /// Completes the greeting of an admitted peer whose newest version is `version`.
     fn check_version(&self, peer: Peer, version: u16) -> Option<Incoming> {
         let mut links = self.links.lock();
         let link = links.get_mut(&peer.node).filter(|link| link.greeting == VersionHandshake::Awaited)?;
@@ -372,7 +375,7 @@ impl Transport for GuardedTransport {
 /// A notice is this prefix, its kind, and the sender's newest version. The frames of a node begin with `bR`.
 const MAGIC: &[u8] = b"bS";
 
-/// A greeting that asks for an answer.
+/// A greeting that asks for a response.
 const GREETING: u8 = 1;
 const RESPONSE: u8 = 2;
 const OTHER_INCARNATION: u8 = 3;

@@ -1,4 +1,4 @@
-//! Keeps the high-water marks of other members over restarts.
+//! Persists the high-water marks of other members across restarts.
 //!
 //! The file `witness` of the data directory is written in the background, about once a second, and only if the marks
 //! have changed. A crash loses the marks seen since the last write. An unreadable file counts as empty, with a warning.

@@ -1,4 +1,4 @@
-//! Dispatches what arrives on the control lane: connections, messages of consensus, requests and answers.
+//! Dispatches incoming traffic on the control lane: connection events, consensus messages, requests and responses.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ use crate::requests::PeerRequests;
 use crate::serving::IncomingWork;
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    /// Takes what the transport received, without waiting, and returns what remains to be done.
+    /// Handles an event or frame from the transport, without waiting, and returns the work that is left for the caller.
     ///
-    /// `before_raft` sees each message of consensus, with its bodies, just before the driver gets it.
+    /// `before_raft` sees each consensus message, with its bodies, just before the driver gets it.
     #[must_use]
     pub fn take(&self, incoming: Incoming, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<IncomingWork> {
         match incoming {
@@ -50,14 +50,15 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         known.is_some_and(|known| known != peer.incarnation)
     }
 
-    /// Settles all requests to a disconnected peer: no answer will come, and the outcome is open.
+    /// Fails all requests to a disconnected peer: no response will come, so their outcome is unknown.
     fn give_up_on(&self, peer: NodeId) {
         self.shared.forwards.settle_where(|(_, asked)| *asked == peer, &ForwardResult::Unknown);
         self.shared.read_indexes.settle_where(|(_, asked)| *asked == peer, &ReadIndexResult::NoQuorum);
         self.shared.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
     }
 
-    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived. Takes reports itself.
+    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived. Condition reports are
+    /// handled here.
     fn reassemble(&self, from: Peer, bytes: Bytes) -> Option<Bytes> {
         let Some(part) = bytes.strip_prefix(parts::MAGIC) else { return Some(bytes) };
         if let Some(condition) = conditions::decode(self.shared.group, &bytes) {
@@ -129,7 +130,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 return self.serve_forward(from.node, forward);
             }
             NodeMessage::ReadIndex(question) if question.group == self.shared.group => {
-                // The state counts as an answer to a heartbeat, and so obeys the guard of consensus messages.
+                // The follower's state counts as a response to a heartbeat, so the rollback guard applies to it as to
+                // consensus messages.
                 let state = state.filter(|_| self.shared.rollback_guard.may_talk(from.node));
                 return self.serve_read_index(from.node, question, state);
             }

@@ -1,4 +1,4 @@
-//! Reads that wait for a read index share a round.
+//! Batches reads that wait for a read index, so that they share one confirmation round.
 
 use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_types::LogIndex;
@@ -30,10 +30,10 @@ async fn respond_to_round(
 ) {
     let confirmed = confirmed.await;
     for requester in requesters {
-        // The client may have gone away.
+        // The client may have stopped waiting.
         let _ = requester.send(confirmed);
     }
 }
 
-/// Callers that share a round, at most.
+/// The maximum number of callers that share a round.
 const ROUND_REQUESTERS_MAX: usize = 1_024;

@@ -1,7 +1,7 @@
-//! Refuses peers that must not take part, and notices refusals of this node.
+//! Refuses peers that must not participate, and notices when peers refuse this node.
 //!
-//! Refused despite a valid certificate are a member under another incarnation, a removed member, and one of two
-//! processes that run as the same node.
+//! These peers are refused despite a valid certificate: a member under another incarnation, a removed member, and one
+//! of two processes that run as the same node.
 
 use core::future::pending;
 use core::time::Duration;
@@ -21,7 +21,7 @@ use tracing::warn;
 use crate::clone_detector::CloneDetector;
 use crate::removal_fence::RemovalFence;
 
-/// Judges peers by the membership in force and by the committed removals.
+/// Checks peers against the active membership and the committed removals.
 ///
 /// Unknown ids are admitted: the handshake proves identity, and only the membership decides who is counted.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ struct KnownMemberships {
 }
 
 impl KnownMembers {
-    /// Starts from a committed membership. An empty one, as before formation, admits all peers.
+    /// Starts from a committed membership. An empty one, as before bootstrap, admits all peers.
     #[must_use]
     pub fn new(membership: Membership) -> Self {
         let known = KnownMemberships { active_membership: membership.clone(), committed: membership };
@@ -56,11 +56,11 @@ impl KnownMembers {
         }
     }
 
-    /// Waits until this process must end because other nodes refuse its identity.
+    /// Waits until this process must exit because other nodes refuse its identity.
     ///
     /// Of two processes of one node at most one may run, so a single report of a later process is enough. A report of a
-    /// removal [fences](RemovalFence) the node, and ends it only if it has no leader and the voters that don't report the
-    /// removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
+    /// removal [fences](RemovalFence) the node, and makes it exit only if it has no leader and the voters that don't
+    /// report the removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
     pub async fn exit_reason(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
         let mut judgements = self.judgements.subscribe();
         let mut stranded_since = None;
@@ -122,10 +122,11 @@ impl KnownMembers {
         }
     }
 
-    /// What the reports of a removal mean for a node without a leader; `None` if it could be part of a quorum without them.
+    /// The reason why a node without a leader must exit after these reports of its removal; `None` if it could be part
+    /// of a quorum without the reporters.
     fn check_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<ExitReason> {
         let by = *removed_by.first()?;
-        // Before the lock: a transport may call the policy while it holds its own.
+        // Called before taking the lock: a transport may call the policy while it holds its own lock.
         let reachable = self.fence.get().map(|fence| fence.reachable()).unwrap_or_default();
         let active_membership = &self.known.read().active_membership;
         if !active_membership.voters.is_empty() && !is_quorum(active_membership, |voter| !removed_by.contains(voter)) {
@@ -137,7 +138,7 @@ impl KnownMembers {
 
     /// Passes the reports of this node's removal to its fence, including those that arrived during the start.
     pub fn report_removals_to(&self, fence: &Arc<RemovalFence>) {
-        // A node is assembled once.
+        // A node is assembled only once, so this is the first call.
         let _first = self.fence.set(Arc::clone(fence));
         let judgements = self.judgements.borrow().clone();
         let reports = judgements.into_keys().filter(|(_, why)| *why == IdentityRefusal::Removed);
@@ -146,11 +147,11 @@ impl KnownMembers {
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
     pub fn set_clone_detector(&self, starts: Arc<CloneDetector>) {
-        // A node is assembled once.
+        // A node is assembled only once, so this is the first call.
         let _first = self.starts.set(starts);
     }
 
-    /// Adopts a configuration that came into force or was committed. Only new connections are judged by it.
+    /// Adopts a configuration that became active or was committed. Only new connections are checked against it.
     pub fn learn(&self, active_membership: &ActiveMembership) {
         let mut known = self.known.write();
         known.active_membership.clone_from(&active_membership.membership);
@@ -178,7 +179,7 @@ impl IdentityPolicy for KnownMembers {
     }
 
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
-        // A node that is still starting has heard neither process.
+        // A node that is still starting has received consensus messages from neither process.
         let starts = self.starts.get().ok_or(IdentityRefusal::Superseded)?;
         if starts.met_beside(newcomer, running) || starts.is_superseded(newcomer) {
             Err(IdentityRefusal::Superseded)
@@ -235,10 +236,10 @@ fn is_quorum(membership: &Membership, counts: impl Fn(&NodeId) -> bool) -> bool 
     has_majority(&membership.voters) && (!membership.is_joint() || has_majority(&membership.outgoing))
 }
 
-/// Why this process must end, as reported by other nodes.
+/// Why this process must exit, as reported by other nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ExitReason {
-    /// The node was removed: the voters that don't report the removal are no majority.
+    /// The node was removed: the voters that don't report the removal aren't a majority.
     #[error(
         "node {by} says that this node was removed from the cluster; to return, add it under a new id, with an empty \
          data directory"
@@ -267,9 +268,9 @@ pub enum ExitReason {
     },
 }
 
-/// How long a report counts towards ending the process; the fence doesn't depend on it. Every dial repeats the report, so
-/// this must exceed the time between two dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait 10 s
-/// for dead name servers, and a handshake of up to 5 s, which may have to be tried twice.
+/// How long a report counts towards the process's exit; the fence doesn't depend on it. Every dial repeats the report,
+/// so this must exceed the time between two dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait
+/// 10 s for dead name servers, and a handshake of up to 5 s, which may have to be tried twice.
 const REPORT_IS_CURRENT: Duration = Duration::from_secs(30);
 
 /// How long a node waits for a leader, or for connections to a quorum, after a report of its removal.

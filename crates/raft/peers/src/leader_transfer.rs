@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::conditions::announce_choice;
 use crate::requests::PeerRequests;
 
-/// What the caller of [`PeerRequests::transfer_leadership`] decides.
+/// The choices that the caller of [`PeerRequests::transfer_leadership`] makes: the target, retries and errors.
 pub trait TransferPlan {
     /// Why the transfer failed, in the caller's terms.
     type Error;
@@ -95,5 +95,5 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 /// The pause between two checks of a target that isn't ready.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Each failed attempt holds up all writes for an election timeout.
+/// Attempts are limited because each failed one blocks all writes for an election timeout.
 const ATTEMPTS_MAX: u32 = 4;

@@ -1,4 +1,4 @@
-//! The file that keeps a lifted [fence](crate::RemovalFence) down.
+//! The file that records lifted [fences](crate::RemovalFence), so that they aren't raised again.
 //!
 //! It has one line for each voter whose forced recovery the operator has undone: `v1 recovery of node 7`.
 

@@ -1,4 +1,4 @@
-//! Changing the members of a running cluster, from any node.
+//! Membership changes of a running cluster, requested from any node.
 //!
 //! A request names the wanted state, not a step, and is repeated until the leader reports that state. So a request may
 //! be dropped at any time, repeated, and sent to another node.
@@ -23,16 +23,16 @@ pub enum MembersOutcome {
     Changed,
 }
 
-/// Why a change of members isn't known to have succeeded.
+/// Why a membership change isn't known to have succeeded.
 ///
 /// Repeating the request is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum MembersError {
-    /// Refused for good: the request itself is wrong.
+    /// Refused permanently: the request itself is wrong.
     #[error("refused: {0}")]
     Refused(ChangeRefusal),
-    /// The change isn't finished. A change that has begun goes on by itself; repeat the request.
+    /// The change isn't finished. A change that has begun continues by itself; repeat the request.
     #[error("not done within {within:?}: {reason}")]
     NotYet {
         /// How long the node tried.
@@ -45,7 +45,7 @@ pub enum MembersError {
     Stopping,
 }
 
-/// Why a change of members has to wait.
+/// Why a membership change has to wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum MembersObstacle {
@@ -75,7 +75,7 @@ pub enum MembersObstacle {
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Requests `change` until the leader reports the wanted state, or `within` has passed.
     ///
-    /// A request to revert resolves when no change is under way. Dropping the future leaves the outcome open.
+    /// A request to revert resolves when no change is under way. Dropping the future leaves the outcome unknown.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -145,7 +145,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 }
 
-/// Whether the same request may be taken a moment later.
+/// Whether the refusal is temporary, so that the same request may succeed a moment later.
 const fn is_for_now(refusal: &ChangeRefusal) -> bool {
     matches!(
         refusal,
@@ -158,5 +158,5 @@ const fn is_for_now(refusal: &ChangeRefusal) -> bool {
     )
 }
 
-/// How long to wait for news before asking again.
+/// How long to wait for a new configuration before asking again.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -38,7 +38,7 @@ struct Outage {
 }
 
 impl Outages {
-    /// Takes every other member and whether it is reachable, and logs long outages and their ends.
+    /// Records whether each other member is reachable, and logs long outages and their ends.
     pub fn update(&mut self, members: impl Iterator<Item = (NodeId, bool)>, transport: &dyn Transport) {
         let mut earlier = core::mem::take(&mut self.0);
         for (node, is_reachable) in members {
@@ -66,6 +66,6 @@ impl Outages {
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// An ordinary restart takes less time.
+/// How long a member is unreachable before the first warning. An ordinary restart takes less time.
 const FIRST_WARNING: Duration = Duration::from_secs(10);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -109,7 +109,7 @@ impl PartTransfers {
         sent.map_err(|(_, error)| error)
     }
 
-    /// Takes a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
+    /// Handles a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
     pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<PartOutcome> {
         let header = PartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
         let now = Instant::now();
@@ -200,7 +200,7 @@ impl PartHeader {
         })
     }
 
-    /// The encoded header, with capacity for a part of so many bytes.
+    /// The encoded header, with capacity for a part of `part_bytes` bytes.
     fn with_capacity(self, part_bytes: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + part_bytes);
         bytes.put_slice(MAGIC);

@@ -1,4 +1,4 @@
-//! Callers whose answers arrive through another task.
+//! Pending requests whose responses arrive through another task.
 
 use core::hash::Hash;
 
@@ -20,7 +20,7 @@ struct Requesters<V> {
 }
 
 impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
-    /// Waits for an answer to `key`. Take the place before the question leaves.
+    /// Registers a caller that waits for the response to `key`. Call this before sending the request.
     pub fn wait(&self, key: K) -> PendingRequest<'_, K, V> {
         let (sender, response) = oneshot::channel();
         let mut by_key = self.lock();
@@ -29,16 +29,16 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
         PendingRequest { pending_requests: self, key, response }
     }
 
-    /// Answers the callers for `key`, if any still wait.
+    /// Responds to the callers for `key`, if any still wait.
     pub fn settle(&self, key: &K, value: V) {
         let Some(requesters) = self.lock().remove(key) else { return };
         for requester in requesters.earlier.into_iter().chain(requesters.latest) {
-            // The caller may have gone away.
+            // The caller may have stopped waiting.
             drop(requester.send(value.clone()));
         }
     }
 
-    /// Answers all callers whose key is picked by `concerns`, in the order of the keys.
+    /// Responds to all callers whose key is picked by `concerns`, in the order of the keys.
     pub(crate) fn settle_where(&self, concerns: impl Fn(&K) -> bool, value: &V)
     where
         K: Ord,
@@ -62,7 +62,7 @@ impl<K, V> Default for PendingRequests<K, V> {
     }
 }
 
-/// A caller's place at a desk. Dropping the place, also by cancellation, withdraws the request.
+/// A caller's entry in `PendingRequests`. Dropping it, also by cancellation, withdraws the request.
 #[derive(Debug)]
 pub struct PendingRequest<'a, K: Eq + Hash + Clone, V: Clone> {
     pending_requests: &'a PendingRequests<K, V>,
@@ -71,7 +71,7 @@ pub struct PendingRequest<'a, K: Eq + Hash + Clone, V: Clone> {
 }
 
 impl<K: Eq + Hash + Clone, V: Clone> PendingRequest<'_, K, V> {
-    /// The answer, or `None` when the desk was closed.
+    /// Waits for the response. Returns `None` if its sender was dropped.
     pub async fn response(&mut self) -> Option<V> {
         (&mut self.response).await.ok()
     }

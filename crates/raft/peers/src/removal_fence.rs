@@ -12,7 +12,7 @@
 //!
 //! - A report from another address than the voter's. A recovered node doesn't dial the removed ones, so an operator can
 //!   rehearse a forced recovery on a copy of a volume, and serve the copy at another address.
-//! - A report from a node that is no voter, such as a former member whose old disk was recovered.
+//! - A report from a node that isn't a voter, such as a former member whose old disk was recovered.
 //! - A report to a new member whose log hasn't reached its own addition. The voters that it knows may have left long ago.
 //! - A report from a voter whose recovery the operator has undone, until that voter accepts a connection again. It then runs
 //!   on a disk without the recovery, and a later recovery of it is a new one.
@@ -38,7 +38,7 @@ use tracing::warn;
 
 use crate::{fence_file, lifted_fence_file};
 
-/// Whether this node is superseded, according to the other voters.
+/// Keeps this node out of consensus once another voter has reported it as removed.
 #[derive(Debug)]
 pub struct RemovalFence {
     own: NodeId,
@@ -226,7 +226,7 @@ impl RemovalFence {
         peers.iter().filter(|peer| peer.connected.is_some()).map(|peer| peer.node).chain([self.own]).collect()
     }
 
-    /// Returns whether the fence was down.
+    /// Raises the fence. Returns whether it was down before.
     fn raise(&self, by: NodeId) -> bool {
         self.superseded_by.send_if_modified(|known| {
             let was_down = known.is_none();
@@ -252,7 +252,8 @@ impl RemovalFence {
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Several times the usual pause between two dials, but short, since the cluster counts as degraded for this long.
+/// How long a refused peer counts as still running. That is several times the usual pause between two dials, but short,
+/// since the cluster counts as degraded for this long.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(8);
 
 #[cfg(test)]

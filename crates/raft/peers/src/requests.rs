@@ -1,7 +1,7 @@
-//! Requests to the leader: forwarded commands, read indexes, changes of members.
+//! Requests to the leader: forwarded commands, read indexes, membership changes.
 //!
 //! A forward is sent once, names the leader's term, and is refused in any other. Every ticket carries the node's
-//! incarnation and boot nonce, so an answer to an earlier life finds no caller.
+//! incarnation and boot nonce, so a response to an earlier process finds no caller.
 
 use core::fmt;
 use core::pin::pin;
@@ -32,7 +32,7 @@ use crate::removal_fence::RemovalFence;
 use crate::response_time::ResponseTime;
 use crate::rollback_guard::RollbackGuard;
 
-/// Sends requests to the leader, and [answers](Self::take) those of other nodes.
+/// Sends requests to the leader, and [responds](Self::take) to the requests of other nodes.
 pub struct PeerRequests<SM: StateMachine, G: AppendGate> {
     pub(crate) shared: Arc<RequestsShared<SM, G>>,
 }
@@ -44,7 +44,7 @@ pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
     pub(crate) memberships: watch::Receiver<ActiveMembership>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
-    /// Open requests, by their counter and the node asked.
+    /// Pending forwards, by their counter and the node asked.
     pub(crate) forwards: PendingRequests<(u64, NodeId), ForwardResult>,
     pub(crate) read_indexes: PendingRequests<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: PendingRequests<(u64, NodeId), ChangeMembersResult>,
@@ -61,7 +61,7 @@ pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
 }
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    /// Requests over the guard's transport.
+    /// Creates a requester that sends over the guard's transport.
     ///
     /// A forward waits for `request_timeout` at most.
     #[must_use]
@@ -101,7 +101,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 
     /// Accepts no further requests from other nodes, which then try elsewhere.
     ///
-    /// Waits for the answers to accepted ones, for `time_limit` at most.
+    /// Waits for the responses to accepted requests, for `time_limit` at most.
     pub async fn finish(&self, time_limit: Duration) {
         let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
         let RequestsShared { serving, serving_forwards, .. } = &*self.shared;
@@ -111,18 +111,18 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         serving_forwards.close();
     }
 
-    /// Whether this node drew the ticket since its last start.
+    /// Whether this node issued the ticket since its last start.
     pub(crate) fn asked(&self, ticket: RemoteTicket) -> bool {
         let Peer { incarnation, boot, .. } = self.shared.own;
         ticket.incarnation == incarnation && ticket.boot == boot
     }
 
-    /// Sends a batch to the `leader` of `term`, once, and returns the answer.
+    /// Sends a batch to the `leader` of `term`, once, and returns the response.
     ///
-    /// `permit` is dropped when the batch no longer stands in the way of others.
+    /// `permit` is dropped when the batch should no longer hold up other batches.
     ///
     /// # Errors
-    /// Why no answer came. The batch may be committed all the same.
+    /// Why no response came. The batch may be committed all the same.
     pub async fn forward(
         &self,
         leader: NodeId,
@@ -179,7 +179,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// Takes a new read index, here or at the leader.
+    /// Gets a new read index, here or at the leader.
     ///
     /// # Errors
     /// See [`ReadIndexFailure`].
@@ -213,7 +213,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// How long a leader may take to answer with a read index. It asks the others first, which may be further away.
+    /// How long a leader may take to respond with a read index. It asks the others first, which may be further away.
     fn read_index_time_max(&self) -> Duration {
         READ_INDEX_TIMEOUT + 4 * self.longest_round_trip()
     }
@@ -253,7 +253,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         path.map_or(Duration::ZERO, |path| path.round_trip)
     }
 
-    /// The leader's answer to a change of members; `None` if no leader could be asked. Tries once.
+    /// The leader's response to a membership change; `None` if no leader could be asked. Tries once.
     pub(crate) async fn ask_for_change(&self, change: &MembershipChange) -> Option<ChangeMembersResult> {
         let shared = &self.shared;
         let RoleStatus { role, leader, .. } = *shared.driver.roles().borrow();
@@ -271,9 +271,10 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         self.response_within(leader, time, permit.response()).await.flatten()
     }
 
-    /// The answer of `leader`, whether or not it leads; `None` if the node can't be asked.
+    /// Asks `leader` for a read index, and returns its response, whether or not it leads; `None` if the node can't be
+    /// asked.
     async fn ask_for_read_index(&self, leader: NodeId) -> Option<ReadIndexResult> {
-        // The leader would count the question towards its quorum.
+        // The leader would count this fenced node's request towards its quorum.
         if self.removal_fence().is_up() {
             return None;
         }
@@ -281,8 +282,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let ticket = self.ticket();
         let mut permit = shared.read_indexes.wait((ticket.counter, leader));
         let question = ReadIndex { group: shared.group, ticket };
-        // Only a node that would answer the leader's heartbeat may state its term. A stopped driver answers none. The
-        // rollback guard has passed already, or this node would know no leader.
+        // Only a node that would respond to the leader's heartbeat may state its term. A stopped driver responds to
+        // none. The rollback guard has passed already, or this node would know no leader.
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
         let frame = if is_running {
             let term = shared.driver.roles().borrow().term;
@@ -310,20 +311,20 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// Waits until another leader has followed the one of the term `asked`, and the old leader no longer answers.
+    /// Waits until another leader has replaced the leader of the term `asked`, and the old leader no longer responds.
     ///
-    /// A leader that was merely deposed learns the fate of its entries, sooner or later, and reports it. So the batch
-    /// waits as long as the old leader answers any request, but gives up its `permit` to batches for the new leader. A
-    /// dead leader doesn't answer, and its connection ends only seconds later.
+    /// A leader that was merely deposed learns the outcome of its entries, sooner or later, and reports it. So the
+    /// batch waits as long as the old leader responds to any request, but gives up its `permit` to batches for the new
+    /// leader. A dead leader doesn't respond, and its connection closes only seconds later.
     async fn silenced(&self, leader: NodeId, asked: Term, permit: impl Send) {
         self.superseded(asked).await;
         drop(permit);
-        // Any answer is a sign of life.
+        // Any response is a sign of life.
         let time_max = self.read_index_time_max();
         let measured = self.shared.response_time.timeout().max(2 * self.round_trip(leader));
         let mut time_limit = measured.clamp(SILENCE_MAX, time_max);
         while let Ok(Some(_)) = timeout(time_limit, self.ask_for_read_index(leader)).await {
-            // The old leader survived the election, so further answers get more time.
+            // The old leader survived the election, so further responses get more time.
             time_limit = time_max;
             sleep(SIGN_OF_LIFE_PAUSE).await;
         }
@@ -352,16 +353,16 @@ impl<SM: StateMachine, G: AppendGate> fmt::Debug for PeerRequests<SM, G> {
     }
 }
 
-/// Whether the commands of a batch may be submitted again after an unknown fate.
+/// Whether the commands of a batch may be submitted again after an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetrySafety {
-    /// Every command has a turn in a session. The batch doesn't wait for the answer of a deposed leader.
+    /// Every command has a request id in a session. The batch doesn't wait for the response of a deposed leader.
     Safe,
     /// A repeated command might take effect twice.
     Unsafe,
 }
 
-/// Why no read index was taken.
+/// Why no read index was obtained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadIndexFailure {
     /// No leader could be asked. Ask again once the leader is known.
@@ -382,7 +383,7 @@ impl From<DriverReadError> for ReadIndexFailure {
     }
 }
 
-/// Whether the transport took the frame.
+/// Sends a frame, and returns whether the transport accepted it.
 pub(crate) fn send_frame(transport: &dyn Transport, to: NodeId, frame: Result<Bytes, EncodeError>) -> bool {
     let sent = frame.map(|frame| transport.send(to, frame));
     let sent = matches!(sent, Ok(Ok(())));
@@ -404,21 +405,21 @@ pub(crate) async fn begin_change<SM: StateMachine, G: AppendGate>(
     }
 }
 
-/// The fate of a forward from or to a fenced node.
+/// The outcome of a forward from or to a fenced node.
 pub(crate) const FENCED: ForwardResult = ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None };
 
-/// How long a deposed leader may be silent before it counts as dead; longer where answers are measured to take longer.
-/// After a leader was killed, callers without a session wait for the election and for this time. A living leader
-/// answers at once, unless it is stopped or starved.
+/// How long a deposed leader may be silent before it counts as dead; longer where responses are measured to take
+/// longer. After a leader was killed, callers without a session wait for the election and for this time. A live leader
+/// responds at once, unless it is stopped or starved.
 const SILENCE_MAX: Duration = Duration::from_millis(200);
 
 /// How often a deposed leader is asked for a sign of life.
 const SIGN_OF_LIFE_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a confirmation may take before the leader is doubted, beside the time on the way.
+/// How long a leader may take to confirm a read index, not counting network latency.
 pub(crate) const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a leader may take to say whether a change of members is begun, beside the time on the way.
+/// How long a leader may take to say whether it has started a membership change, not counting network latency.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Peers' forwards that are served at once, and likewise their other requests; more are refused as overloaded.

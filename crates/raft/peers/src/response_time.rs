@@ -1,16 +1,16 @@
-//! How long other nodes take to answer, as seen lately.
+//! Estimates the recent response time of other nodes.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 
-/// A slower answer counts at once; a faster answer lowers the value by an eighth at most.
+/// A response time estimate. A slower response raises it at once; a faster response lowers it by an eighth at most.
 #[derive(Debug, Default)]
 pub(crate) struct ResponseTime {
     micros: AtomicU64,
 }
 
 impl ResponseTime {
-    /// An answer took `time`.
+    /// Records that a response took `time`.
     pub(crate) fn observe(&self, time: Duration) {
         let seen = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         // A concurrent change is counted by the retry.
@@ -18,7 +18,7 @@ impl ResponseTime {
         let _ = self.micros.try_update(Ordering::Relaxed, Ordering::Relaxed, |micros| Some(seen.max(faded(micros))));
     }
 
-    /// The time after which an answer is late.
+    /// The time after which a response is late.
     pub(crate) fn timeout(&self) -> Duration {
         2 * Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }

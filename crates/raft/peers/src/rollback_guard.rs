@@ -1,9 +1,9 @@
-//! Exchange of high-water marks between two nodes, before any message of consensus.
+//! Exchanges high-water marks between two nodes, before any consensus message.
 //!
-//! The [check](blockraft_driver::rollback_check) decides, and the [marks](blockraft_driver::high_water) hold how far
-//! every peer has come. This file has the questions and answers, and holds back consensus messages until the peer has
-//! answered. Holding back a message, in either direction, repeats the question, so a lost question or answer does no
-//! harm.
+//! The [check](blockraft_driver::rollback_check) decides whether a node was rolled back, and the
+//! [marks](blockraft_driver::high_water) record each peer's progress. This module sends the requests and responses, and
+//! holds back consensus messages until the peer has responded. Holding back a message, in either direction, repeats the
+//! request, so a lost request or response does no harm.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -29,7 +29,7 @@ use crate::forwarded_bodies::ForwardedBodies;
 use crate::parts::{PART_BYTES, PartKind, PartTransfers};
 use crate::removal_fence::RemovalFence;
 
-/// Asks other members for their marks of this node, and answers their questions.
+/// Asks other members for their marks of this node, and responds to their requests.
 #[derive(Debug)]
 pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
@@ -120,13 +120,13 @@ impl RollbackGuard {
         Ok(())
     }
 
-    /// Asks `peer`. Without a connection the question is dropped; connecting repeats it.
+    /// Asks `peer` for its mark of this node. Without a connection the request is dropped; connecting repeats it.
     fn ask(&self, peer: NodeId) {
         self.send(peer, &NodeMessage::Recall(HighWaterQuery { group: self.group, ticket: self.ticket() }));
     }
 
-    /// Whether consensus messages may pass between this node and `peer`: it has answered, and this node isn't fenced.
-    /// Asks the peer if its answer is missing.
+    /// Whether consensus messages may pass between this node and `peer`: it has responded, and this node isn't fenced.
+    /// Asks the peer if its response is missing.
     pub(crate) fn may_talk(&self, peer: NodeId) -> bool {
         let has_responded = self.check().has_responded(peer);
         if !has_responded {
@@ -135,7 +135,7 @@ impl RollbackGuard {
         has_responded && !self.fence.is_up()
     }
 
-    /// Takes an answer, and ignores answers to other questions.
+    /// Handles a response, and ignores responses to other requests.
     ///
     /// # Errors
     /// This node must no longer take part.
@@ -198,13 +198,13 @@ impl RollbackGuard {
     }
 
     const fn ticket(&self) -> RemoteTicket {
-        // Zero is unique to this question: the counters of all others begin at one.
+        // Zero is unique to this request: the counters of all others begin at one.
         RemoteTicket { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
     }
 }
 
-/// Whether `message` asks for a pre-vote or answers the request. Neither promises anything, and an old copy of a data
-/// directory sends both while the answer of the only peer that remembers more is late.
+/// Whether `message` asks for a pre-vote or responds to such a request. Neither promises anything, and an old copy of a
+/// data directory sends both while the response of the only peer that remembers more is late.
 const fn is_pre_vote(message: &Message) -> bool {
     matches!(
         message,
@@ -213,7 +213,7 @@ const fn is_pre_vote(message: &Message) -> bool {
     )
 }
 
-/// Sends consensus messages only to peers that have answered.
+/// Sends consensus messages only to peers that have responded to the rollback check.
 #[derive(Debug)]
 pub struct GuardedOutbox {
     rollback_guard: Arc<RollbackGuard>,
@@ -252,7 +252,7 @@ impl Outbox for GuardedOutbox {
     }
 }
 
-/// Questions are repeated, since messages may be lost.
+/// How often a request for a mark is repeated, since messages may be lost.
 const QUESTION_INTERVAL: Duration = Duration::from_millis(50);
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The answers to requests of other nodes. Beyond a limit, requests are refused, and asking again is safe.
+//! Serves the requests of other nodes. Beyond a limit, requests are refused, and asking again is safe.
 
 use core::fmt;
 use core::pin::{Pin, pin};
@@ -19,9 +19,9 @@ use crate::forwarded_bodies::ReceivedBodyGuard;
 use crate::removal_fence::RemovalFence;
 use crate::requests::{FENCED, PeerRequests, READ_INDEX_TIMEOUT, begin_change, send_frame};
 
-/// What a peer's message leaves to the caller of [`PeerRequests::take`].
+/// The work that a peer's message leaves to the caller of [`PeerRequests::take`].
 pub enum IncomingWork {
-    /// Answers a request. Run the future beside the reading of further messages.
+    /// Responds to a request. Run the future concurrently with reading further messages.
     Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
     /// Commands to propose.
     Forward(Forwarded),
@@ -44,7 +44,7 @@ impl fmt::Debug for IncomingWork {
     }
 }
 
-/// A batch from another node, which counts against the limit of forwards until it is answered or dropped.
+/// A batch from another node, which counts against the limit of forwards until it is responded to or dropped.
 #[derive(Debug)]
 pub struct Forwarded {
     /// The only term in which the batch may be proposed.
@@ -61,9 +61,9 @@ pub struct Forwarded {
 }
 
 impl Forwarded {
-    /// Sends the answer, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
+    /// Sends the response, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
     pub fn respond(self, result: ForwardResult) {
-        // The sender holds the batch only until the answer arrives.
+        // The sender holds the batch only until the response arrives.
         drop(self.received);
         let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
         let result = if is_withheld { ForwardResult::Unknown } else { result };
@@ -140,7 +140,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         })))
     }
 
-    /// Takes a place for a request, or sends the `refusal`.
+    /// Takes a permit for a request, or sends the `refusal`.
     fn admit(&self, permits: &Arc<Semaphore>, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
         let permit = Arc::clone(permits).try_acquire_owned().ok();
         if permit.is_none() {

@@ -29,7 +29,8 @@ pub enum VoterGoal {
 }
 
 impl VoterGoal {
-    /// The voters that shall follow `current`. They are members, which limits the size of a request.
+    /// The voters of the configuration that should follow `current`. They must be members, which limits the size of a
+    /// request.
     fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, MembersError> {
         let member = |node: NodeId| match current.incarnation(node) {
             Some(_) => Ok(node),
@@ -70,7 +71,7 @@ pub enum VotersError {
 /// The leader passes the request to [`PeerRequests::serve_voters`], and the response returns through
 /// [`PeerRequests::take_voters_response`].
 pub trait VoterLink {
-    /// Whether `node` is up. A change waits for as long as a lagging learner is.
+    /// Whether `node` is up. A change waits for a lagging learner as long as the learner is up.
     fn is_up(&self, node: NodeId) -> bool;
 
     /// Sends the request, or drops it.
@@ -127,7 +128,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// The work of responding to a peer's request; `None` if too many requests are open.
+    /// The work of responding to a peer's request; `None` if too many requests are pending.
     ///
     /// `respond` gets the reason why this member refused, if it did.
     pub fn serve_voters<F: FnOnce(Option<ChangeRefusal>) + Send>(

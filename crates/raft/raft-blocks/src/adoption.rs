@@ -1,4 +1,4 @@
-//! Lists blocks that are already in this member's store.
+//! Adds blocks that are already in this member's store to the replicated block list.
 //!
 //! A listed block that its only holder can't send would keep all members incomplete, and deleting it would erase its file. So
 //! each new block is read before it is listed. A file whose block was deleted is left alone, and a delete that comes between
@@ -47,7 +47,7 @@ pub(crate) async fn adopt<A: BlockApp>(
     Ok(skipped.into_result(Adopted { added, lost })?)
 }
 
-/// A call of `adopt`, until it has listed its blocks.
+/// A running call of `adopt`, until it has added its blocks to the list.
 struct Adoption<'a, A: BlockApp> {
     node: &'a RaftNode<A>,
     /// Weak, so that a call that nobody polls doesn't keep the store of a stopped member open.
@@ -56,7 +56,7 @@ struct Adoption<'a, A: BlockApp> {
     skipped: &'a SkippedBlocks,
 }
 
-/// What the list says about a block in the store.
+/// The status that a block in the store has in the replicated list.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ListStatus {
     New,
@@ -99,7 +99,8 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         result.await
     }
 
-    /// Returns the number of new blocks. `delete_untracked` is refused until a call has got through without skipping any.
+    /// Returns the number of new blocks. `delete_untracked` is refused until a call has completed without skipping any
+    /// block.
     async fn list_all(self, listing: impl Iterator<Item = io::Result<Cid>> + Send) -> Result<usize, BlockError> {
         let mut listing = listing.peekable();
         let mut added = 0;
@@ -119,7 +120,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         Ok(added)
     }
 
-    /// Has the group record its deletes, and returns the mark of the next one.
+    /// Makes the group record its deletes, and returns the mark: the number of the next delete.
     async fn start_mark(&self) -> Result<u64, Error> {
         let earlier = self.node.read(|app| mark(app.cid_blocks())).await?;
         // No adoption with the mark 0 takes effect.
@@ -162,7 +163,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         Err(io::Error::other("concurrent deletes keep interrupting the adoption: repeat it after they finish").into())
     }
 
-    /// The blocks that aren't settled, and the mark for which that holds.
+    /// The blocks that still have to be adopted, and the delete mark at which that was true.
     async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, ListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
@@ -224,7 +225,8 @@ fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
     blocks.0.tracker.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
 
-/// Members of release 0.7.0 can't decode an adoption by multihash, and with any other, only the raw CID would find the block.
+/// Members of release 0.7.0 can't decode an adoption by multihash, and with any other kind of adoption, only the raw
+/// CID would find the block.
 pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
     let text = "this store doesn't record codecs, and a member may still run release 0.7.0: upgrade and start all members, and \
                 repeat the call; or call `ignore_codecs` first";
@@ -266,7 +268,7 @@ fn check_present<S: CidStore>(
     found: io::Result<bool>,
 ) -> io::Result<Option<(Cid, AdoptionScope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
-        // The file of a deleted block may have gone since it was listed.
+        // The file of a deleted block may have been removed since it was listed.
         let tracker = replica.tracker.read();
         let deletes = tracker.list().rules().recent_deletes.as_ref();
         if list_status == ListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
@@ -288,7 +290,8 @@ fn check_present<S: CidStore>(
     Ok(scope.map(|scope| (cid, scope)))
 }
 
-/// The number of blocks that no member has, once this member has all others. An error if its store keeps it from getting there.
+/// The number of blocks that no member has, once this member has all others. An error if a failure of its store
+/// prevents that.
 fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
     let health = blocks.0.tracker.read().report().health;
     if health.is_complete() {
@@ -314,7 +317,7 @@ fn invalid(text: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, text)
 }
 
-/// For each of the entries that are under way.
+/// The maximum number of concurrent reads for each log entry in flight.
 const READS_MAX: usize = 2;
 
 const ATTEMPTS_MAX: usize = 100;

@@ -1,4 +1,4 @@
-//! What the replication needs from a store, whether its key is a multihash or a CID.
+//! The interface that replication needs from a store, whether its key is a multihash or a CID.
 
 use core::error::Error;
 use core::fmt::Display;
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::key::Key;
 
-/// What a command does to a block.
+/// The effect of a command on a block.
 pub(crate) enum BlockEffect<Block> {
     Put(Block),
     Delete,
@@ -29,8 +29,8 @@ pub(crate) enum BlockEffect<Block> {
     IgnoreCodecs,
 }
 
-/// The fetched blocks that the store had already, and then failed to read, by their place in the batch. Their copies may be
-/// intact or not, so they are neither deleted nor counted.
+/// The fetched blocks that the store had already, and then failed to read, by their index in the batch. Their copies
+/// may be intact or not, so they are neither deleted nor counted.
 pub(crate) type UnreadableBlocks = BTreeMap<usize, io::Error>;
 
 /// A user's store, with the types and formats of its API.
@@ -44,18 +44,18 @@ pub(crate) trait Backend: Send + Sync + 'static {
 
     fn parse(key: &Key) -> io::Result<Self::Id>;
     fn verify(id: Self::Id, bytes: Bytes) -> Option<Self::Block>;
-    /// As [`verify`](Self::verify), in much less time than one after the other.
+    /// As [`verify`](Self::verify) for many blocks, but much faster than verifying them one by one.
     fn verify_many(blocks: Vec<(Self::Id, Bytes)>) -> Vec<Option<Self::Block>>;
     /// Verifies the blocks of commands, unless making or decoding them did.
     fn verify_all(commands: &[Self::Command]) -> io::Result<()>;
     /// The block of an encoded put, unverified. `None` for any other command.
     fn parse_put(command: &[u8]) -> Option<(Self::Id, &[u8])>;
-    /// The block in memory of its own. `None` if its bytes have changed.
+    /// Copies the block into its own allocation. `None` if its bytes have changed.
     fn copy(block: Self::Block) -> Option<Self::Block>;
     /// The block under another key with the same multihash.
     fn with_key(block: Self::Block, key: &Key) -> io::Result<Self::Block>;
     fn bytes(block: &Self::Block) -> &Bytes;
-    /// `block` was read with [`get`](Self::get).
+    /// The command that puts `block`, which must have been read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;
     fn delete_command(id: Self::Id) -> Self::Command;
     fn split(command: Self::Command) -> (Key, BlockEffect<Self::Block>);
@@ -78,7 +78,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
     /// Whether the store has any block; `None` if it can't tell.
     fn has_any(&self) -> impl Future<Output = Option<bool>>;
-    /// `None` also for a store that keeps no label.
+    /// The store's label. `None` if it has none, or doesn't support labels.
     fn owner(&self) -> impl Future<Output = io::Result<Option<String>>>;
     fn set_owner(&self, label: &str) -> impl Future<Output = io::Result<()>>;
 }

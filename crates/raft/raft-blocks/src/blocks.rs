@@ -92,7 +92,7 @@ impl Blocks {
         self.0.count()
     }
 
-    /// The replicated blocks in the order of their multihashes, beginning behind `after`.
+    /// The replicated blocks in the order of their multihashes, beginning after the cursor `after`.
     pub fn list(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
         self.0.list(KeySet::Listed, after.as_ref().map(key))
     }

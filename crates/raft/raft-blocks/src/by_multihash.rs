@@ -38,7 +38,8 @@ impl ByMultihash {
 
     /// Keeps the store's [label](CidStore::set_owner) in this file. Without one, the member recognises the store by its blocks.
     ///
-    /// The file's directory must exist, on the same volume as the blocks. The directory of a segment store is a good place.
+    /// The file's directory must exist, on the same volume as the blocks. The directory of a segment store is a good
+    /// location.
     #[must_use]
     pub fn with_label_file(self, path: impl Into<PathBuf>) -> Self {
         Self { label_file: Some(path.into()), ..self }
@@ -86,7 +87,8 @@ impl CidStore for ByMultihash {
         {
             return Ok(Some(block.bytes().clone()));
         }
-        // After a wrong checksum, this read has the store record the damage, or finds that only the checksum is damaged.
+        // After a wrong checksum, this read makes the store record the damage, or finds that only the checksum is
+        // damaged.
         Ok(match self.store.get(multihash).await? {
             Lookup::Present(block) => Some(block.into_bytes()),
             Lookup::Absent | Lookup::Damaged => None,

@@ -100,7 +100,7 @@ impl<S: CidStore> CidBlocks<S> {
         self.0.count()
     }
 
-    /// The replicated blocks in the order of their CIDs' bytes, beginning behind `after`.
+    /// The replicated blocks in the order of their CIDs' bytes, beginning after the cursor `after`.
     pub fn list(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
         self.0.list(KeySet::Listed, after.as_ref().map(key))
     }
@@ -249,7 +249,7 @@ impl<S: CidStore> CidBackend<S> {
         inspection
     }
 
-    /// Deletes the copies at the `doubtful` places of `blocks`, and then puts all blocks.
+    /// Deletes the copies at the `doubtful` indexes of `blocks`, and then puts all blocks.
     async fn replace(&self, blocks: &[(Cid, Bytes)], doubtful: impl Iterator<Item = usize>) -> io::Result<()> {
         let doubtful = Vec::from_iter(doubtful.filter_map(|index| Some(blocks.get(index)?.0)));
         if !doubtful.is_empty() {
@@ -259,7 +259,7 @@ impl<S: CidStore> CidBackend<S> {
     }
 }
 
-/// The store's copies that aren't known to be intact, by their place in a batch.
+/// The store's copies that aren't known to be intact, by their index in a batch.
 #[derive(Default)]
 struct CopyInspection {
     damaged: Vec<usize>,

@@ -32,8 +32,8 @@ pub struct CidCommand<S> {
 pub(crate) enum Action {
     Put(Bytes),
     Delete,
-    /// The mark takes the place of the bytes, in little-endian order.
-    /// Only entries from when a member ran release 0.6 have none.
+    /// The mark takes the place of the bytes, in little-endian order. Only entries written while a member ran release
+    /// 0.6 have no mark.
     Adopt {
         mark: Option<u64>,
     },
@@ -41,7 +41,7 @@ pub(crate) enum Action {
     AdoptMultihash {
         mark: u64,
     },
-    /// The CID has no meaning.
+    /// Makes the group ignore codecs. The command's CID is unused.
     IgnoreCodecs,
 }
 
@@ -239,7 +239,7 @@ const FORMAT: u8 = 64;
 const ADOPTION_FORMAT: u8 = 65;
 const MARKED_ADOPTION_FORMAT: u8 = 66;
 const IGNORE_CODECS_FORMAT: u8 = 67;
-/// The commands of a `StateLogic` have the number in between.
+/// Format 68 belongs to the commands of a `StateLogic`.
 const MULTIHASH_ADOPTION_FORMAT: u8 = 69;
 
 pub(crate) const IDENTITY: u64 = 0;

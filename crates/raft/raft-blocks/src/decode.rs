@@ -1,6 +1,6 @@
 //! Decodes committed commands with as few copies and hashes as possible.
 //!
-//! The member that took a put applies the caller's verified block. The others hash the blocks of all puts together.
+//! The member that received a put applies the caller's verified block. The others hash the blocks of all puts together.
 
 use blockraft_raft::EncodedCommand;
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use crate::replica::Replica;
 impl<B: Backend> Replica<B> {
     /// `None` if a command or a block is invalid.
     pub(crate) fn decode(&self, encoded: impl Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
-        // `None` stands for the next of the puts.
+        // A `None` in this list is a placeholder for the next put.
         let mut commands = Vec::new();
         let mut puts = Vec::new();
         for EncodedCommand { bytes, original, .. } in encoded {

@@ -27,7 +27,7 @@ pub enum BlockError {
     Store(io::Error),
 }
 
-/// A read that outlasts its member has the member's error inside.
+/// A read that was still running when its member stopped wraps the member's error.
 impl From<io::Error> for BlockError {
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|cause| cause.downcast_ref::<Error>()) {

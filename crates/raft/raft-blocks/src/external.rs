@@ -1,4 +1,4 @@
-//! A replica, as its member drives it.
+//! The interface through which a Raft member drives a replica.
 
 use core::sync::atomic::Ordering;
 use std::io;
@@ -142,7 +142,7 @@ impl<B: Backend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     }
 
     fn original(&self, command: &B::Command) -> Option<OriginalCommand> {
-        // Otherwise the trial decoding refuses the command.
+        // For an undecodable command, return `None`, so that the member's test decoding refuses it.
         if B::is_decodable(command) { Some(Box::new(command.clone())) } else { None }
     }
 

@@ -1,4 +1,4 @@
-//! Gives a failure of the block list the kind that tells whether to restart or to replace the member.
+//! Maps a failure of the block list to the error kind that says whether to restart or to replace the member.
 
 use core::error::Error as StdError;
 use std::io;

@@ -1,9 +1,9 @@
 //! The requests with which members fetch blocks from each other.
 //!
-//! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
-//! them, their places follow: it lists these blocks, and has no copy. A read error is no denial, and neither is a block that is
-//! too large for a response. A member with an unrecognised store denies nothing, and sends the places of the blocks that it lacks
-//! in a further list. All parts use postcard.
+//! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder
+//! *denies* some of them, their indexes follow. To deny a block means that the responder lists it, but has no copy. A
+//! read error is no denial, and neither is a block that is too large for a response. A member with an unrecognised
+//! store denies nothing, and sends the indexes of the blocks that it lacks in a further list. All parts use postcard.
 
 use core::time::Duration;
 use std::io;
@@ -29,12 +29,12 @@ pub(crate) enum LocalRead<Block> {
 pub(crate) struct FetchResponse<Block> {
     /// How many of the keys it covers.
     pub(crate) covered: usize,
-    /// Verified.
+    /// The verified blocks in the response.
     pub(crate) blocks: Vec<(Key, Block)>,
     absences: Vec<(Key, AbsenceVerdict)>,
 }
 
-/// What a response has brought to the store.
+/// The result of storing the blocks of a response.
 #[derive(Default)]
 pub(crate) struct FetchOutcome {
     pub(crate) covered: usize,

@@ -1,4 +1,4 @@
-//! Who keeps a listed block from being deleted.
+//! Holds: the references that keep a listed block from being deleted.
 
 use std::collections::BTreeSet;
 
@@ -23,10 +23,10 @@ pub(crate) enum Holder {
     Logic,
 }
 
-/// The holds on one listed key. The key leaves the list with the last of them.
+/// The holds on one listed key. The key is removed from the list when its last hold is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Holds {
-    /// `BlockNode` has put or adopted this very key.
+    /// `BlockNode` has put or adopted exactly this key.
     pub(crate) by_cid: bool,
     /// `BlockNode` has adopted a file whose codec is unknown, so every CID with the multihash finds this key.
     pub(crate) by_multihash: bool,
@@ -61,7 +61,8 @@ pub(crate) struct HoldRules {
 }
 
 impl HoldRules {
-    /// The holds on a listed key without a record. So neither the switch to these rules nor a plain group's put writes one.
+    /// The default holds on a listed key that has no record. Thanks to this default, neither the switch to these rules
+    /// nor a put in a group without a `StateLogic` has to write a record.
     pub(crate) fn unrecorded(self, key: &Key) -> Holds {
         let logic = self.has_earlier_state.then(|| key.split().0.to_vec());
         Holds { by_cid: true, by_multihash: false, logic: logic.into_iter().collect() }

@@ -75,5 +75,5 @@ impl Serialize for Raw<'_> {
 
 const SHORT_BYTES_MAX: usize = 38;
 
-/// A version, two numbers of ten bytes, a length and a digest of 64 bytes.
+/// The longest key: a version, two varints of ten bytes, a length and a digest of 64 bytes.
 const BYTES_MAX: usize = 86;

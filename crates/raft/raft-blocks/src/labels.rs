@@ -13,7 +13,7 @@ use crate::rows::KeySet;
 use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 
 impl<B: Backend> Replica<B> {
-    /// Why a member on an empty storage must not have this store. It writes nothing.
+    /// The reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
     pub(crate) fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
         if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
             return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
@@ -75,7 +75,8 @@ impl<B: Backend> Replica<B> {
         })
     }
 
-    /// For calls that depend on the verdict, and may come before the task has reached one.
+    /// Decides whether the store is the member's own, for calls that need that verdict before the background task has
+    /// reached it.
     pub(crate) fn identify_if_undecided(&self) -> io::Result<()> {
         let is_undecided = self.tracker.read().is_undecided();
         if is_undecided { self.identify() } else { Ok(()) }
@@ -94,7 +95,7 @@ impl<B: Backend> Replica<B> {
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() && self.wait(self.store.has_any()) == Some(true) {
-            // Nothing shows that this is the store that was empty, or whose files were given up.
+            // Nothing proves that this is the same store that was once empty, or whose files were given up.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
@@ -105,7 +106,7 @@ impl<B: Backend> Replica<B> {
 
     /// Whether a recognised store still has its label. A volume can also vanish while its member runs.
     pub(crate) fn still_has_label(&self) -> bool {
-        // A claim is under way otherwise.
+        // If the lock is taken, a claim is in progress.
         let Some(recording) = self.recording.try_read() else { return false };
         let Some(expected) = self.tracker.read().expected_label() else { return true };
         let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
@@ -132,7 +133,7 @@ impl<B: Backend> Replica<B> {
         let Some(member) = self.member.get() else { return Ok(()) };
         let mut record = self.tracker.read().record().clone();
         if self.is_durable {
-            // Like any write, it may receive the error of a failed sync.
+            // Like any write, setting the label may return the error of a failed sync.
             match self.write(self.store.set_owner(&record.next_label(member)), true) {
                 Err(error) if is_refusal(&error) => warn!(%error, "block_store_not_labelled"),
                 labelled => labelled?,

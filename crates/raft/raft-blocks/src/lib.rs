@@ -15,10 +15,6 @@
 //! The guides are in the repository's `docs/rust`. `block-store.md` builds a durable member, and `block-state.md` adds names
 //! to it. `block-groups.md` covers existing data, membership changes and failures.
 //!
-//! # Dependencies
-//!
-//! Layer 5, built on `blockraft-raft`, `blockraft-blocks` and `blockraft-table`.
-//!
 //! # Example
 //!
 //! ```
@@ -29,18 +25,16 @@
 //!
 //! The replicated state is the *list* of blocks. A block stays listed while [`BlockNode`] or a [`StateLogic`] has a
 //! [hold](BlockNode#holds) on it. A member *saves* that state from time to time, and compacts its log up to there.
-//! One state machine without I/O tracks what the member itself has of each block:
+//! The block tracker, a state machine without I/O, tracks the member's own copy of each block:
 //!
 //! | state | listed | meaning | what makes it durable | next |
 //! |---|---|---|---|---|
-//! | **held** | yes | A put was applied, and reads find the block in memory. | the log, or the saved state, which then contains the bytes | stored, once the store takes it |
+//! | **pending** | yes | A put was applied, and reads find the block in memory. | the log, or the saved state, which then contains the bytes | stored, once the store takes it |
 //! | **stored** | yes | The store has it. | the log until the next flush, and then the store | missing, if a read or the check after a start finds no intact copy |
-//! | **missing** | yes | The member has no copy that it trusts: the block came with a list or an adoption, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; held, after a put |
+//! | **missing** | yes | The member has no copy that it trusts: the block came with a list or an adoption, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; pending, after a put |
 //! | **lost** | yes | It is missing, and every member has denied having a copy. | nothing | as for missing |
 //! | **repaired** | yes | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
-//! | **deleted** | no | A delete has released the last hold, and the file may still exist. | | gone, once the file is deleted; held or missing, if it is listed again |
-//!
-//! On this page, *held* names that state, and not a caller's hold.
+//! | **deleted** | no | A delete has released the last hold, and the file may still exist. | | gone, once the file is deleted; pending or missing, if it is listed again |
 //!
 //! Any other file in the store is *untracked*. `delete_untracked` is refused unless the store was empty when the member got it,
 //! or the caller has given such files up. Until then, a catch-up also leaves the files of puts that its list lacks. A put makes a
@@ -53,19 +47,19 @@
 //!   its state about once a second while deletes wait for that. A saved state that contains the bytes needs no file, so a volatile
 //!   store deletes at once. If a save fails for lack of space, its deletes don't wait for the next one.
 //! - It was read, and its bytes are wrong. A verified copy replaces it.
-//! - It can't be read, and a held block replaces it. That block stays durable until the new copy is flushed.
+//! - It can't be read, and a pending block replaces it. That block stays durable until the new copy is flushed.
 //!
 //! **A member is complete** when it has joined, has checked its store since the start, no block is repaired, every missing block is lost, and
-//! no held block waits for space.
+//! no pending block waits for space.
 //!
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
 //! the first 64 blocks that it should have. The member checks that at its start, and reads the label again before it denies a
 //! block. An unrecognised store may be a volume that isn't mounted. All listed blocks are then missing, and the member denies none,
 //! so none is lost.
-//! It keeps its held blocks out of the store, unless a peer's store is recognised or they
+//! It keeps its pending blocks out of the store, unless a peer's store is recognised or they
 //! reach half of their [limit](#limits). It recognises the store again once no block is
 //! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the
-//! member verifies its copies, and deletes the files that it has missed the deletes of.
+//! member verifies its copies, and deletes the files whose deletes that volume has missed.
 //!
 //! **A joining member** applies the group's past to its list alone, until it has caught up and saved that state. Puts become
 //! missing blocks, and their deletes remove no file, so the files that the member has brought along stay.
@@ -77,18 +71,18 @@
 //!
 //! 1. **A put is acknowledged once a majority has it in the log**, and an adoption once a majority of the voters is complete.
 //! 2. **No member gives a copy up.** Each block in a saved state is flushed in the store, contained in that state, or recorded
-//!    there as missing. Before a snapshot replaces its log, the member holds the logged puts that the new list names. A failed
-//!    write or flush stops the member, and its restart repeats the puts since the saved state.
+//!    there as missing. Before a snapshot replaces its log, the member keeps the logged puts that the new list names as
+//!    pending blocks. A failed write or flush stops the member, and its restart repeats the puts since the saved state.
 //! 3. **A learner is promoted only when it is complete.**
 //! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
 //! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, gets a read
 //!    error or has an unrecognised store denies nothing. Each check of rule 3 or 4 makes the members ask for lost blocks again.
-//! 6. **An adoption undoes no delete.** It skips blocks in the state *deleted*, and is void for a block that was deleted after it had looked.
+//! 6. **An adoption undoes no delete.** It skips blocks in the state *deleted*, and is void for a block that was deleted after it checked the store.
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
-//! fetched them, but rule 4 stops the removal of their holders. Complete doesn't mean that no copy has rotted since it was
+//! fetched them, but rule 4 stops the removal of the members that have them. Complete doesn't mean that no copy has rotted since it was
 //! verified, or that no power cut has torn the repair that a read started:
 //! [`compare_replicas`](blockraft_raft::RaftNode::compare_replicas) reads them all.
 //!
@@ -97,8 +91,8 @@
 //! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
 //! A store states its own limits in [`CidStore::check_block`].
 //!
-//! Commands wait while more than 16 MiB or 8,192 held blocks wait for a slow store. They don't wait for a full one, so that deletes
-//! get through. A member stops if it holds more than 1 GiB, or four times `max_log_bytes` if that is more. The full store of a voter
+//! Commands wait while more than 16 MiB or 8,192 pending blocks wait for a slow store. They don't wait for a full one, so that deletes
+//! get through. A member stops if more than 1 GiB is pending, or four times `max_log_bytes` if that is more. The full store of a voter
 //! stops puts before that, unless a wrapper doesn't forward `external_data`.
 //!
 //! A snapshot has all blocks if its sender or receiver is volatile, or if a wrapper doesn't forward

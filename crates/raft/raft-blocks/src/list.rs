@@ -21,10 +21,10 @@ pub(crate) struct BlockList {
     pub(crate) rows: Rows,
     rules: ListRules,
     has_unsealed_rules: bool,
-    /// What precedes the multihash in the keys that were listed or deleted since the start.
+    /// The CID prefixes (the bytes before the multihash) of the keys that were listed or deleted since the start.
     prefixes: BTreeSet<Vec<u8>>,
     has_had_entries: bool,
-    /// Saves a plain group the lookups of records.
+    /// Whether any hold was ever recorded. Lets a group without a `StateLogic` skip the lookups of hold records.
     has_had_holds: bool,
     /// The frozen views by number.
     views: BTreeMap<u64, ListView>,
@@ -37,7 +37,7 @@ struct ListView {
     has_replaced_holds: bool,
 }
 
-/// The state beside the keys.
+/// The replicated settings of the list, which are stored beside its keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListRules {
     /// Whether all keys with the same multihash name one block.
@@ -122,7 +122,7 @@ impl BlockList {
         self.rows.count(KeySet::Listed)
     }
 
-    /// Whether this very key is listed.
+    /// Whether exactly this key is listed.
     pub(crate) fn has(&self, key: &Key) -> io::Result<bool> {
         self.rows.contains(KeySet::Listed, key)
     }

@@ -1,4 +1,4 @@
-//! Divides any number of commands into log entries, and waits for those through elections and overload.
+//! Divides any number of commands into log entries, and waits for them to commit, despite elections and overload.
 
 use blockraft_blocks::CidStore;
 use blockraft_raft::{COMMAND_BYTES_MAX, Error, ErrorKind, RaftNode};
@@ -70,7 +70,7 @@ fn next_entry<S: CidStore>(
     Ok(entry)
 }
 
-/// Appends the entry at most once, and waits for that through elections and overload.
+/// Appends the entry at most once, and waits for it to commit, despite elections and overload.
 ///
 /// Only an attempt that had no effect is repeated. While one is in doubt, the member resends it under the same batch number.
 pub(crate) async fn append<A: BlockApp>(

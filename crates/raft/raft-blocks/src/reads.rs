@@ -1,4 +1,4 @@
-//! Reads blocks from the store, and has them repaired if necessary.
+//! Reads blocks from the store, and queues them for repair if necessary.
 
 use core::pin::pin;
 use core::time::Duration;
@@ -39,7 +39,7 @@ impl<B: Backend> Replica<B> {
         self.wait_for_read(self.read(key)).unwrap_or_else(|| Err(self.note_hanging_read(key)))
     }
 
-    /// A copy that can't be read in time doesn't count.
+    /// Records a read that timed out. A copy that can't be read in time counts as missing.
     pub(crate) fn note_hanging_read(&self, key: &Key) -> io::Error {
         let error = io::Error::new(io::ErrorKind::TimedOut, "the block store doesn't respond");
         let _the_list_reports_its_own_failure = self.tracker.write().not_read(key, Some(&error));
@@ -47,9 +47,9 @@ impl<B: Backend> Replica<B> {
         error
     }
 
-    /// Queues the blocks for repair that the store lacks. Reads none.
+    /// Queues the blocks that the store lacks for repair, without reading any.
     pub(crate) fn find_missing(&self, keys: &[Key]) -> io::Result<()> {
-        // These leave the held blocks only after the store has them.
+        // Skip pending blocks: they stop being pending only after the store has them.
         let keys = Vec::from_iter(keys.iter().filter(|key| self.tracker.read().pending_block(key).is_none()).cloned());
         let ids = parse_all::<B>(&keys)?;
         // If the store can't tell, the repair reads each block.
@@ -62,8 +62,8 @@ impl<B: Backend> Replica<B> {
         absent.try_for_each(|(key, _)| tracker.not_read(key, None))
     }
 
-    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs holds it up
-    /// for the request timeout at most.
+    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs
+    /// delays the call by the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
         let listed = self.tracker.read().list().find(key);
         let read = listed.map(|listed| listed.map(|key| self.read_until_closed(|replica| replica.fetch_listed(key))));
@@ -101,7 +101,7 @@ impl<B: Backend> Replica<B> {
         }
     }
 
-    /// Limits `future` to so many quarters of the request timeout, if there is a member and a runtime.
+    /// Limits `future` to the given number of quarters of the request timeout, if there is a member and a runtime.
     async fn within_quarters<T>(&self, quarters: u32, future: impl Future<Output = T>) -> Option<T> {
         match self.member.get().filter(|_| Handle::try_current().is_ok()) {
             Some(member) => timeout(member.request_timeout / 4 * quarters, future).await.ok(),
@@ -109,7 +109,8 @@ impl<B: Backend> Replica<B> {
         }
     }
 
-    /// The store may be slow, or hang for ever.
+    /// Asks the peers for the block while the local read is still running, since the store may be slow, or hang for
+    /// ever.
     async fn race_with_peers(
         &self,
         key: &Key,
@@ -156,7 +157,7 @@ impl<B: Backend> Replica<B> {
         io::Error::new(io::ErrorKind::TimedOut, text)
     }
 
-    /// Replaces the advice to give a block up, if a volume may only be unmounted.
+    /// Replaces the error's advice to give up the block, if the cause may just be an unmounted volume.
     fn explain(&self, key: &Key, error: io::Error) -> io::Error {
         let tracker = self.tracker.read();
         if !tracker.is_unrecognised() && !tracker.is_unconfirmed_loss(key).unwrap_or(false) {
@@ -191,5 +192,6 @@ impl<B: Backend> Replica<B> {
 
 const REPAIRS_MAX: usize = 4;
 
-/// Ends the wait of a snapshot that a program writes on the very thread that runs the task.
+/// Limits how long a snapshot waits for a repair, in case the program writes the snapshot on the same thread that runs
+/// the repair task.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);

@@ -55,7 +55,8 @@ impl<B: Backend> Replica<B> {
         Ok(missing)
     }
 
-    /// Verifies the store's own copies. Returns the keys that are still missing, with what this member can say about each.
+    /// Verifies the store's own copies. Returns the keys that are still missing, each with this member's
+    /// `AbsenceVerdict`.
     fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, AbsenceVerdict>> {
         let mut missing = BTreeMap::new();
         let mut is_hanging = false;
@@ -75,7 +76,7 @@ impl<B: Backend> Replica<B> {
     }
 
     fn verify_copy(&self, key: &Key) -> io::Result<LocalRead<B::Block>> {
-        // The second read excludes the deletes that have spoilt the first one.
+        // If a concurrent delete invalidates the first read, read again under the write lock, which excludes deletes.
         let mut writing = None;
         loop {
             let mark = self.tracker.read().read_mark();
@@ -91,14 +92,14 @@ impl<B: Backend> Replica<B> {
     }
 }
 
-/// Missing blocks, each with what this member can say about it; `None` until it has tried to read its own copy.
+/// Missing blocks, each with this member's verdict on its absence; `None` until it has tried to read its own copy.
 type MissingBlocks = BTreeMap<Key, Option<AbsenceVerdict>>;
 
 /// The repairs of one task.
 pub(crate) struct RepairBatch<B: Backend> {
     replica: Arc<Replica<B>>,
     peers: Arc<Peers>,
-    /// The blocks fetched since none was missing; `None` while none is.
+    /// The number of blocks fetched since the last time that none was missing; `None` while none is missing.
     fetched: Mutex<Option<usize>>,
 }
 
@@ -141,7 +142,8 @@ impl<B: Backend> RepairBatch<B> {
         tracker.is_awaited(key) && tracker.is_missing(key).unwrap_or(false) && !tracker.is_lost(key).unwrap_or(false)
     }
 
-    /// Asks the peers for the blocks, and records what all members say about the rest. Returns the number of stored blocks.
+    /// Asks the peers for the blocks, and records the members' combined verdict on those that nobody supplied. Returns
+    /// the number of stored blocks.
     async fn fetch(&self, missing: MissingBlocks, inquiry: u64) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;

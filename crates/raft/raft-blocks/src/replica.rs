@@ -1,7 +1,7 @@
-//! One member's blocks: the state machine for its copies, the user's store, and the locks between them.
+//! One member's blocks: the block tracker, the user's store, and the locks between them.
 //!
-//! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that finds the store
-//! full is.
+//! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that
+//! finds the store full is retried.
 //!
 //! The user declares whether a store is durable, since either default would be wrong: one loses a volatile store's blocks, and
 //! the other doubles a durable store's disk use.
@@ -38,7 +38,8 @@ pub(crate) struct Replica<B: Backend> {
     pub(crate) flushing: FairMutex<()>,
     /// Locked after `writes` and before `tracker`, while the store's label or the member's record of it is changed.
     pub(crate) recording: RwLock<()>,
-    /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
+    /// The member that this replica is attached to. `None` if the state machine is called directly, or through a
+    /// wrapper that forwards neither hook.
     pub(crate) member: OnceLock<Attachment>,
     pub(crate) runtime: Option<Handle>,
     pub(crate) threads: Arc<StoreThreads>,
@@ -107,7 +108,8 @@ impl<B: Backend> Replica<B> {
         paged(after, move |after| self.tracker.read().list().rows.page(set, after, PAGE_KEYS))
     }
 
-    /// Makes a write or a flush of the store. A lack of space is final too, unless the call `may_be_refused`.
+    /// Performs a write or a flush of the store. A failure is permanent, even a lack of space, unless the call
+    /// `may_be_refused`.
     pub(crate) fn write<T>(&self, call: impl Future<Output = io::Result<T>>, may_be_refused: bool) -> io::Result<T> {
         self.check_failure()?;
         self.wait(call).inspect_err(|error| {
@@ -125,7 +127,7 @@ impl<B: Backend> Replica<B> {
     }
 }
 
-/// The keys behind `after`, which `read` supplies in pages. It ends at the first error.
+/// The keys that follow `after`, which `read` supplies in pages. It ends at the first error.
 pub(crate) fn paged(
     after: Option<Key>,
     read: impl Fn(Option<&Key>) -> io::Result<KeyPage>,

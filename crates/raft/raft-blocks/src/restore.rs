@@ -1,6 +1,7 @@
 //! Replaces the state by a snapshot, in limited memory.
 //!
-//! A restore that a crash cuts short is repeated from the same file, so every step may find itself done.
+//! A restore that a crash cuts short is repeated from the same file, so every step must tolerate having been done
+//! already.
 
 use std::io;
 use std::sync::Arc;
@@ -78,7 +79,7 @@ impl<B: Backend> Replica<B> {
             self.limit_rows()
         };
         let page = |first: &[u8], limit| self.tracker.read().list().rows.pairs(map, first, limit);
-        // This reads ahead of the changes, so it never meets a new key.
+        // The scan stays ahead of the changes, so it never sees a newly inserted key.
         let mut old = scan(Vec::new(), page).fuse().peekable();
         for entry in new {
             let (key, value) = entry?;
@@ -99,7 +100,7 @@ impl<B: Backend> Replica<B> {
             self.tracker.write().drop_key(&key?)?;
             self.limit_rows()
         };
-        // This reads ahead of the changes, so it never meets a new key.
+        // The scan stays ahead of the changes, so it never sees a newly inserted key.
         let mut old = self.keys(KeySet::Listed, None).fuse().peekable();
         for key in new {
             let key = key?;
@@ -158,7 +159,8 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    /// Keeps the copy that only the discarded log has, or deletes what its put has left in the store.
+    /// Saves the block of a put that only the discarded log has, or else deletes the file that the put has left in the
+    /// store.
     pub(crate) fn salvage(self: &Arc<Self>, command: &B::Command) -> io::Result<()> {
         self.restore_puts(vec![command.clone()])?;
         if self.tracker.read().has_backlog() {

@@ -1,8 +1,8 @@
 //! Sets of keys, in memory or in a [`Table`].
 //!
-//! Changes collect in a layer in memory. With a table, a layer is *sealed* at a commit, and written as one batch only after the
-//! block store has been flushed. So the table never lists a block that a power cut could take, whenever it syncs by itself.
-//! Without a table, the one layer is the whole state.
+//! Changes collect in a layer in memory. With a table, a layer is *sealed* at a commit, and written as one batch only
+//! after the block store has been flushed. So the table never lists a block that a power cut could lose, whenever it
+//! syncs by itself. Without a table, the one layer is the whole state.
 //!
 //! A row's key is the tag of its set followed by the block's key, and its value is empty. The other tags:
 //!
@@ -10,14 +10,14 @@
 //! |---|---|---|
 //! | 0 | nothing | the [`TableHeader`] |
 //! | 4 | a number | a request record of `Deduplicated` |
-//! | 5 | a block's key | the bytes of a held block |
+//! | 5 | a block's key | the bytes of a pending block |
 //! | 6 | nothing | the [`ListRules`](crate::list::ListRules) |
 //! | 7 | the application's key | its value |
 //! | `0xe0` | a number | a part of the [`journal`] |
 //! | 8 | a block's key | its [`Holds`](crate::holds::Holds) |
 //! | from `0xf0` on | | rows that belong to one process, and are deleted at the next start |
 //!
-//! The header has version 2 while the table has held blocks, rules or entries. Otherwise it has version 1.
+//! The header has version 2 while the table has pending blocks, rules or entries. Otherwise it has version 1.
 
 pub(crate) mod gaps;
 mod journal;
@@ -47,9 +47,10 @@ pub(crate) enum KeySet {
     Missing,
     /// Blocks that left the list, and may still be in the store.
     Deleted,
-    /// Missing blocks that every other member lacks too, as found in one inquiry.
+    /// Missing blocks that every other member lacks too, as found in one inquiry (a round of asking all members for the
+    /// missing blocks).
     Lost(u64),
-    /// The same, while one of those members has an unrecognised store.
+    /// Missing blocks that every other member lacks too, while one of those members has an unrecognised store.
     Unconfirmed,
     /// The keys that have entered or left the list since a snapshot was taken.
     Toggled(u64),
@@ -68,7 +69,7 @@ impl KeySet {
     }
 }
 
-/// Sorted keys. They are all that the set has up to `next`, or up to its end.
+/// A page of sorted keys. It has all keys of the set up to `next`, or up to the end of the set.
 #[derive(Default)]
 pub(crate) struct KeyPage {
     pub(crate) keys: Vec<Key>,
@@ -81,9 +82,9 @@ struct WriteBuffer {
     sets: BTreeMap<KeySet, BTreeMap<Key, bool>>,
     records: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     record_bytes: usize,
-    /// Ranges of rows, each with its first row and its end.
+    /// The dropped ranges of rows, each as its first row and its end.
     dropped: Vec<(Vec<u8>, Vec<u8>)>,
-    /// Of the state at which the layer was sealed.
+    /// The header of the state at which the layer was sealed.
     header: TableHeader,
 }
 
@@ -100,7 +101,8 @@ struct TableHeader {
 pub(crate) struct Rows {
     /// Read it through [`table`](Self::table). `None` for rows in memory, and once they are closed.
     table: Option<Arc<dyn Table>>,
-    /// Stays set after [`close`](Self::close), or the member would take its unsaved rows for a state that needs no sync.
+    /// Stays set after [`close`](Self::close), or the member would mistake its unsaved rows for a state that needs no
+    /// sync.
     has_table: bool,
     gaps: RowGaps,
     pub(crate) gauge: Arc<SpaceGauge>,
@@ -108,7 +110,7 @@ pub(crate) struct Rows {
     unmeasured_bytes: usize,
     kind: u8,
     recent: WriteBuffer,
-    /// Oldest first.
+    /// The sealed layers, oldest first.
     sealed: Vec<Arc<WriteBuffer>>,
     counts: BTreeMap<KeySet, u64>,
     /// The position of the last commit.
@@ -149,7 +151,7 @@ pub(crate) struct SealedRows {
 }
 
 impl SealedRows {
-    /// Adds a held block to the table, or removes it.
+    /// Adds a pending block to the table, or removes it.
     pub(crate) fn set_pending(&mut self, key: &Key, block: Option<Bytes>) {
         self.pending_writes.push((key.clone(), block));
     }
@@ -227,7 +229,8 @@ impl Rows {
         self.has_table
     }
 
-    /// Every read begins here, so that closed or failed rows never look empty or complete. `None` for rows in memory.
+    /// The table. Every read calls this first, so that rows which are closed or have failed return an error instead of
+    /// looking empty or complete. `None` for rows in memory.
     fn table(&self) -> io::Result<Option<&dyn Table>> {
         self.check().map(|()| self.table.as_deref())
     }
@@ -280,7 +283,7 @@ impl Rows {
         }
     }
 
-    /// About `limit` keys behind `after`. Even an empty page may have a next one.
+    /// About `limit` keys that follow `after`. Even an empty page may have a next one.
     pub(crate) fn page(&self, set: KeySet, after: Option<&Key>, limit: usize) -> io::Result<KeyPage> {
         let table = self.table()?;
         if self.count(set) == 0 {
@@ -342,7 +345,8 @@ impl Rows {
         self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedSize::default(), add));
     }
 
-    /// The work of measuring the volume, which needs no lock. Call [`check_space`](Self::check_space) afterwards.
+    /// Returns a closure that measures the volume, and needs no lock. Call [`check_space`](Self::check_space)
+    /// afterwards.
     pub(crate) fn measurer(&self) -> impl FnOnce() + use<> {
         let table = self.table.clone();
         let gauge = Arc::clone(&self.gauge);
@@ -385,7 +389,7 @@ impl Rows {
         Some(SealedRows { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
     }
 
-    /// The work of making sealed rows durable, which needs no lock. Call [`forget`](Self::forget) afterwards.
+    /// Returns a closure that makes sealed rows durable, and needs no lock. Call [`forget`](Self::forget) afterwards.
     pub(crate) fn writer(&self) -> impl FnOnce(&SealedRows) -> io::Result<()> + use<> {
         let failure = Arc::clone(&self.failure);
         let rows = Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() };
@@ -427,7 +431,7 @@ impl Rows {
         result.map_err(|error| io::Error::other(self.failure.get_or_init(|| list_failed(&error)).clone()))
     }
 
-    /// Oldest first.
+    /// The layers, oldest first.
     fn layers(&self) -> impl DoubleEndedIterator<Item = &WriteBuffer> {
         self.sealed.iter().map(Arc::as_ref).chain([&self.recent])
     }
@@ -455,10 +459,10 @@ impl WriteBuffer {
 
 /// About 9 MiB. In a larger layer, more rows share the write of a table's page.
 const LAYER_ROWS_MAX: usize = 1 << 17;
-/// So many bytes of a record count as a further row.
+/// Every this many bytes of a record count as one more row.
 const ROW_BYTES: usize = 64;
 
-/// A measurement costs a system call.
+/// The volume is measured again after this many changed bytes, since each measurement costs a system call.
 const UNMEASURED_BYTES_MAX: usize = 16 << 10;
 
 const VERSION: u8 = 1;
@@ -466,5 +470,5 @@ const EXTENDED_VERSION: u8 = 2;
 const STORED_SETS: [KeySet; 3] = [KeySet::Listed, KeySet::Missing, KeySet::Deleted];
 const HEADER: [u8; 1] = [0];
 
-/// Sorts behind every key and every multihash, since no varint has so many bytes.
+/// Sorts after every key and every multihash, since no varint has this many bytes.
 pub(crate) const BEYOND: [u8; 11] = [0xff; 11];

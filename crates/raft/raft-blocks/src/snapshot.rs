@@ -31,7 +31,7 @@ use crate::rows::KeySet;
 use crate::rows::records::scan;
 use crate::snapshot::sections::SnapshotSections;
 
-/// The distance from [`Backend::SNAPSHOT_FORMAT`].
+/// The kinds of snapshot, each as its offset from [`Backend::SNAPSHOT_FORMAT`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SnapshotFormat {
     Full = 0,
@@ -76,7 +76,8 @@ impl<B: Backend> Replica<B> {
         }
     }
 
-    /// The list, once a copy of the store would complete it. It contains the blocks that a full store hasn't taken.
+    /// A snapshot of the list that, together with a copy of the store, makes a complete backup. It contains only the
+    /// blocks that a full store hasn't accepted.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
         let frozen = FrozenList::new(self, false);
         let tracker = self.tracker.read();
@@ -94,7 +95,7 @@ impl<B: Backend> Replica<B> {
         })
     }
 
-    /// Makes the blocks that were held at `mark` durable, and returns those for which the store has no space.
+    /// Makes the blocks that were pending at `mark` durable, and returns those for which the store has no space.
     fn flush_pending(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
         self.offload(move |replica| {
             replica.store_pending(mark)?;
@@ -107,7 +108,8 @@ impl<B: Backend> Replica<B> {
         let is_in_memory = !self.tracker.read().list().rows.has_table();
         let frozen = (self.is_durable && is_in_memory).then(|| FrozenList::new(self, false))?;
         let mark = self.tracker.read().pending_mark();
-        // A removal or a repair may run beside this call. What it takes out of these sets is flushed below.
+        // A removal or a repair may run concurrently with this call. Whatever it takes out of these sets is flushed
+        // below.
         let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
         let missing = self.keys(KeySet::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {

@@ -140,7 +140,7 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
         Some(Holders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
     }
 
-    /// Whether `command` would enlarge the state. One that can't be tried counts as if it did.
+    /// Whether `command` would enlarge the state. A command whose dry run isn't possible counts as enlarging it.
     fn grows(&self, command: &StateCommand<L::Command, S>, index: LogIndex) -> bool {
         let Content::Own(own) = &command.0 else { return false };
         let copy = postcard::to_vec(&own.command).ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());

@@ -128,7 +128,7 @@ impl<B: Backend> Drop for StoreTask<B> {
     }
 }
 
-/// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
+/// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the pending blocks.
 pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
     if replica.tracker.read().list().rows.count(KeySet::Deleted) > 0 {
         if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
@@ -168,7 +168,7 @@ fn is_recorded(result: io::Result<()>) -> bool {
     result.inspect_err(|error| warn!(%error, "block_store_not_labelled")).is_ok()
 }
 
-/// How often the task looks for changes that nothing tells it of, such as a peer's report.
+/// How often the task polls for changes that it isn't notified of, such as a peer's report.
 const TICK: Duration = Duration::from_secs(1);
 
 /// How long a shutdown right after a start waits for the member to catch up, which its deletes need.

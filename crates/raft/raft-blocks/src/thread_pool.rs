@@ -1,4 +1,4 @@
-//! Threads that nothing has to wait for.
+//! A pool of threads that can be abandoned, so that no shutdown has to wait for them.
 
 use core::sync::atomic::AtomicBool;
 use std::sync::{Arc, mpsc};
@@ -21,7 +21,8 @@ pub(crate) struct StoreThreads {
     pub(crate) parking: Arc<ParkedValues>,
 }
 
-/// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
+/// Work for a thread, with the sender through which the thread gets its next job. An idle thread ends when its sender
+/// is dropped.
 struct ThreadJob {
     work: Box<dyn FnOnce() + Send>,
     sender: mpsc::Sender<Self>,

@@ -1,7 +1,8 @@
 //! Waits for a store that may hang.
 //!
-//! A call that blocks its thread can't be cancelled. So a member makes its calls on threads that it can leave behind: once it is
-//! stopping, it waits for them for the request timeout, and then gives the store up. That is as safe as a crash.
+//! A call that blocks its thread can't be cancelled. So a member makes its calls on threads that it can abandon: once
+//! it is stopping, it waits for them for the request timeout, and then gives up on the store. That is as safe as a
+//! crash.
 
 use core::future::poll_fn;
 use core::pin::pin;
@@ -26,7 +27,8 @@ use crate::parking::ParkingTicket;
 use crate::replica::Replica;
 use crate::thread_pool::RunningThreadGuard;
 
-/// A replica for another thread. The fields are dropped in order, so the store is released before the count falls.
+/// A replica for another thread. The fields are dropped in order, so the store is released before the count of running
+/// threads is decremented.
 struct WorkerReplica<B: Backend> {
     replica: Arc<Replica<B>>,
     _counted: RunningThreadGuard,
@@ -172,7 +174,8 @@ impl<B: Backend> Replica<B> {
         }
     }
 
-    /// The call that hangs is the last write of this replica, and it keeps only the store open.
+    /// Gives up on a store that hangs. The hanging call is the last write of this replica, and it keeps only the store
+    /// open.
     fn give_up(&self) {
         if !self.threads.is_given_up.swap(true, Ordering::Relaxed) {
             warn!("block_store_hangs");
@@ -193,7 +196,7 @@ impl Drop for WakeOnDrop {
     }
 }
 
-/// [`BlockError`](crate::BlockError) unwraps it.
+/// The I/O error for a stopped member. [`BlockError`](crate::BlockError) unwraps it.
 pub(crate) fn stopped() -> io::Error {
     io::Error::other(Error::stopped())
 }

@@ -1,4 +1,5 @@
-//! The state machine that decides what happens to a member's copies. The crate documentation has its states and invariants.
+//! The block tracker: the state machine that decides what happens to a member's copies. The crate documentation has its
+//! states and invariants.
 //!
 //! It calls no store, peer or clock, and reads only its own [rows](crate::rows). Commands, and the results of the store's calls,
 //! are its inputs. Its output is the next [`StoreJob`], which [`work`](crate::work) and [`task`](crate::task) carry out.
@@ -47,17 +48,17 @@ use crate::list::BlockList;
 use crate::rows::{KeySet, Rows};
 
 impl<B: Backend> BlockTracker<B> {
-    /// For the parts of the saved state that say nothing about copies.
+    /// The rows, for the parts of the saved state that don't concern the member's copies.
     pub(crate) const fn rows_mut(&mut self) -> &mut Rows {
         &mut self.list.rows
     }
 
-    /// With an empty list in memory.
+    /// Creates a tracker with an empty list in memory.
     pub(crate) fn new(is_durable: bool) -> Self {
         Self::with_list(BlockList::new(Rows::default()), is_durable)
     }
 
-    /// With the list and the held blocks that `rows` have saved.
+    /// Creates a tracker with the list and the pending blocks that are saved in `rows`.
     pub(crate) fn load(rows: Rows) -> io::Result<Self> {
         let mut list = BlockList::new(rows);
         list.load()?;
@@ -112,7 +113,7 @@ impl<B: Backend> BlockTracker<B> {
     pub(crate) fn report(&self) -> StoreReport {
         let lost = self.list.rows.count(self.lost());
         let can_be_fetched = lost < self.list.rows.count(KeySet::Missing);
-        // A held block is a durable copy, but a member that has no space for it shouldn't take on more.
+        // A pending block is a durable copy, but a member that has no space for it shouldn't take on more.
         let refused = if self.pending_writes.is_refused() { self.pending_writes.count() } else { 0 };
         let mut report = StoreReport::default();
         report.health.missing = self.without_durable_copy().map(|count| count + refused);

@@ -23,7 +23,8 @@ impl<B: Backend> Replica<B> {
         self.keep_up(replies.len()).map(|()| replies)
     }
 
-    /// Precedes a change by `commands`. Holds are recorded from the first command of protocol 2 that reaches the blocks.
+    /// Called before `commands` are applied. Holds are recorded from the first command of protocol 2 that reaches the
+    /// blocks.
     pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
         let has_holds = commands > 0 && blockraft_raft::internal::applied_protocol() >= 2;
         if has_holds { self.tracker.write().record_holds() } else { Ok(()) }
@@ -35,7 +36,8 @@ impl<B: Backend> Replica<B> {
         self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
     }
 
-    /// Follows a change by `commands`. It leaves the store to the task, as far as there is one and it doesn't fall behind.
+    /// Called after `commands` were applied. It leaves the store's writes to the background task, if there is one and
+    /// it keeps up.
     pub(crate) fn keep_up(self: &Arc<Self>, commands: usize) -> io::Result<()> {
         self.check_failure()?;
         if self.tracker.read().writes_at_once() {
@@ -55,7 +57,7 @@ impl<B: Backend> Replica<B> {
         self.flush_if_due(false)
     }
 
-    /// Has the task do what is due, and flushes here if that can't wait.
+    /// Wakes the background task for any work that is due, and flushes here if the flush can't wait.
     pub(crate) fn flush_if_due(self: &Arc<Self>, is_restoring: bool) -> io::Result<()> {
         let mut tracker = self.tracker.write();
         tracker.limit_rows(is_restoring)?;
@@ -67,7 +69,7 @@ impl<B: Backend> Replica<B> {
         if must_flush { self.offload(Self::flush) } else { Ok(()) }
     }
 
-    /// Stores the blocks that were held before `mark`. Returns false if the store had no space for them.
+    /// Stores the blocks that were pending before `mark`. Returns false if the store had no space for them.
     pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {

@@ -2,10 +2,10 @@
 //!
 //! Install a recorder, such as that of `metrics-exporter-prometheus`, and then call [`connect`]. The metrics cover
 //! requests by outcome, the log's size, replication lag, leader changes, stored, missing and repaired blocks, and the
-//! latencies of applies, log syncs and snapshots. A figure that blockraft's IPFS node also has gets the same name, type and labels.
+//! latencies of applies, log syncs and snapshots. A metric that blockraft's IPFS node also has gets the same name, type
+//! and labels.
 //!
-//! Layer 5, built on `blockraft-raft`. For another metrics system, call
-//! [`RaftNode::observe`](blockraft_raft::RaftNode::observe) instead.
+//! For another metrics system, call [`RaftNode::observe`](blockraft_raft::RaftNode::observe) instead.
 //!
 //! # Example
 //!

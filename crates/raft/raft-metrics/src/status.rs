@@ -13,13 +13,15 @@ pub(crate) struct StatusMetrics {
     info: Gauge,
     roles: [(Role, Gauge); 5],
     gauges: [(StatusValueFn, Gauge); 6],
-    /// Each with the value that was last added up to. A restarted member thus continues its predecessor's counters.
+    /// Each counter with the last status value that was added to it. A restarted member thus continues its
+    /// predecessor's counters.
     counters: [(StatusValueFn, Counter, u64); 2],
     leader_changes: Counter,
     backlog: Gauge,
     /// The last term whose leader was counted.
     counted: Option<Term>,
-    /// Everyone who has been a peer. The facade can't remove a series, so one that no longer applies is set to NaN.
+    /// The metrics of all current and former peers. The facade can't remove a series, so one that no longer applies is
+    /// set to NaN.
     peers: BTreeMap<NodeId, PeerMetrics>,
     /// `None` until the member has reported a block store.
     store: Option<StoreMetrics>,

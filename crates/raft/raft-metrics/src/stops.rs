@@ -1,4 +1,4 @@
-//! Counts why members stop, which their gauges no longer show.
+//! Counts the reasons why members stop. The gauges of a stopped member no longer show the reason.
 
 use blockraft_raft::ErrorKind;
 use metrics::Counter;
@@ -7,7 +7,7 @@ use crate::registry::{Registry, snake_case};
 
 pub(crate) struct StopMetrics {
     registry: Registry,
-    /// These exist from the start, so that `increase` sees the first failure.
+    /// These counters exist from the start, so that `increase` sees the first failure.
     failures: [(ErrorKind, Counter); 4],
 }
 

@@ -12,7 +12,7 @@ pub(crate) struct StoreMetrics {
     working: Gauge,
     full: Gauge,
     repaired: Counter,
-    /// The repairs that were added to the counter. A restarted member thus continues its predecessor's.
+    /// The repairs that were added to the counter. A restarted member thus continues its predecessor's counter.
     added: u64,
 }
 

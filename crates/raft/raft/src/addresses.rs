@@ -1,4 +1,4 @@
-//! Checks who responds at an address before the group records it, and says why a member can't be reached.
+//! Checks which node responds at an address before the group records it, and says why a member can't be reached.
 
 use blockraft_transport::{PeerAddress, Probe};
 use blockraft_types::{Incarnation, NodeId};

@@ -1,4 +1,4 @@
-//! Requests of operators: peer health, the end of the log, learners and leadership transfer.
+//! Operator requests: peer health, the end of the log, learners and leadership transfer.
 
 use core::fmt;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl<A: App> RaftNode<A> {
     /// The voter that has reported this member as removed, usually after a [forced recovery](crate::Builder::force_recovery).
     ///
     /// Such a member is *fenced*: it takes no part in consensus, and commands and linearizable reads fail with
-    /// [`ErrorKind::Unavailable`]. It keeps its data, and stays fenced over restarts, until it starts with
+    /// [`ErrorKind::Unavailable`]. It keeps its data, and stays fenced across restarts, until it starts with
     /// [`lift_fence`](crate::Builder::lift_fence).
     #[must_use]
     #[doc(alias = "fenced")]
@@ -68,9 +68,9 @@ impl<A: App> RaftNode<A> {
     /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the transfer.
     /// A member whose log is full is refused.
     ///
-    /// The choice overrides [priorities](crate::Builder::leader_priority) until the term of `id` ends: when it stops, fails,
-    /// can't keep up, or is replaced by another transfer. That also holds if `id` leads already, once it has heard of the
-    /// call, which takes up to half a second.
+    /// The choice overrides [priorities](crate::Builder::leader_priority) until the term of `id` ends: when it stops,
+    /// fails, can't keep up, or is replaced by another transfer. That also holds if `id` leads already, once it has
+    /// learned of the call, which takes up to half a second.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] unless `id` is a voter. After [`ErrorKind::Unavailable`] the transfer may still happen.
@@ -114,7 +114,7 @@ impl<A: App> LeaderTransfer<'_, A> {
         if peer.last_applied.is_some_and(|applied| applied < self.goal) {
             return true;
         }
-        // `PeerHealth::connected` covers silence.
+        // `PeerHealth::connected` already covers a silent peer.
         peer.match_index.is_some()
             && self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
     }

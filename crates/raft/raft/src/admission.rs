@@ -1,10 +1,10 @@
-//! The admission rule: the commands that a majority has yet to apply may take half the request timeout.
+//! Admission control: the commands that a majority has yet to apply may need at most half the request timeout.
 //!
 //! By Little's law (J. D. C. Little, "A Proof for the Queuing Formula: L = λW", 1961), a queue that moves λ commands a
 //! second delays each by W if it holds λW of them. That number is the group's *window*, with λ measured at the slowest
 //! member of the fastest majority. Every member sees all commands, so each can compute its own part of the window, and
-//! the leader needn't take part. A command counts against that part from its batch until a majority has applied it.
-//! Further commands wait in the member's queue, where they can still be refused without any effect.
+//! the leader needn't take part. A command counts against that part from when its batch is sent until a majority has
+//! applied it. Further commands wait in the member's queue, where they can still be refused without any effect.
 //!
 //! The window uses the mean cost of all commands. [`kinds`] adds a limit for each kind of command.
 
@@ -26,20 +26,21 @@ pub(crate) struct Admission {
     request_timeout: Duration,
     estimator: ApplyCostEstimator,
     backlog: Backlog,
-    /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
+    /// The number of commands that this member has sent and applied, but a majority hasn't applied yet, by log index.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
-    /// How long the newest batches took. A single writer expects the median, so that one pause or election refuses nothing.
+    /// The latencies of the newest batches. A single writer predicts by the median, so that one pause or election
+    /// causes no refusals.
     latencies: [Duration; 3],
     last_response: Option<Instant>,
     began: Option<Instant>,
-    /// Set from the start of a long batch until the next sample or answer.
+    /// Whether the next batch is delayed. Set from the start of a long batch until the next sample or response.
     is_staggering: bool,
     /// The start of the last batch that had no other batch of this member ahead of it.
     began_alone: Option<Instant>,
-    /// How long such a batch took to reach the state machine.
+    /// How long the batch of `began_alone` took to reach the state machine.
     travel: Duration,
-    /// The time of the last apply, which is the rest of that batch's latency.
+    /// The duration of the last apply. A batch's latency minus this duration gives `travel`.
     last_apply: Duration,
 }
 
@@ -50,11 +51,11 @@ pub(crate) struct AdmissionWindow {
     /// The commands that count against the window now.
     used: usize,
     queued: usize,
-    /// The window is divided among so many batches.
+    /// The number of batches among which the window is divided.
     batches: usize,
-    /// A batch with so many commands takes no further call.
+    /// The batch size: a batch with this many commands accepts no further call.
     pub(crate) batch: usize,
-    /// A batch may always have so many calls.
+    /// The number of calls that a batch may always contain.
     calls_min: usize,
     is_closed: bool,
     /// Whether other members have sent most of the recent commands.
@@ -66,7 +67,7 @@ pub(crate) struct AdmissionWindow {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingCommands {
     pub(crate) batches: usize,
-    /// The commands in those batches.
+    /// The commands in the batches that have been sent.
     pub(crate) sent: usize,
     pub(crate) bytes: usize,
     pub(crate) queued: usize,
@@ -76,7 +77,8 @@ impl Admission {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             request_timeout,
-            // Two windows. With one, a member would overrate its share just after its own batch, when it sends the next.
+            // The estimator remembers two windows. With only one, a member would overestimate its share just after its
+            // own batch, which is when it sends the next batch.
             estimator: ApplyCostEstimator::new(request_timeout),
             backlog: Backlog::new(request_timeout),
             ahead: VecDeque::new(),
@@ -119,9 +121,10 @@ impl Admission {
         // A member that is clearly faster than the majority learns from reports what the majority has applied.
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
         let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
-        // A second batch keeps the group busy while the first travels. It isn't worth a fixed cost of more than an eighth
-        // of its time if other members' batches fill the trip, or leave a gap that is shorter than that cost. The gap is compared
-        // with the majority's cost, since one pause of this member can look like a fixed cost while its batches are alike.
+        // A second batch keeps the group busy while the first is in transit. But use only one batch if the fixed cost
+        // exceeds an eighth of a batch's time, and other members' batches fill the transit time or leave a gap that is
+        // shorter than that cost. The gap is compared with the majority's fixed cost, since one pause of this member
+        // can look like a fixed cost while its batches have similar sizes.
         let has_others = share < 0.5;
         let others_work = self.request_timeout.mul_f64(WINDOW * self.estimator.others_share(per_command, now));
         let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
@@ -144,27 +147,28 @@ impl Admission {
         }
     }
 
-    /// For how long a command of a member that is ahead counts against the window without waiting at the majority: its
-    /// trip, the wait for the majority's next sample, and that for the member's own. The member's replies don't wait for
-    /// the majority, so its window can be that much larger.
+    /// How long a command of a member that is ahead of the majority counts against the window without being queued at
+    /// the majority: its transit time, the wait for the majority's next sample, and the wait for the member's own
+    /// sample. The member's replies don't wait for the majority, so its window can be that much larger.
     fn time_in_transit(&self) -> Duration {
         self.travel.min(self.request_timeout.mul_f64(NEEDED_MAX - WINDOW)) + 2 * sample_interval(self.request_timeout)
     }
 
-    /// The most commands in a batch. Commands that nobody has measured lately may cost much more than the earlier ones.
+    /// The maximum number of commands in a batch. It grows with the recently measured commands, since commands that
+    /// weren't measured lately may cost much more than earlier ones.
     fn tried(&self, now: Instant) -> usize {
         FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.estimator.recent_commands(now)) as usize)
     }
 
-    /// Waiting commits are applied together, up to so many commands, to share the fixed cost. They take no longer than
-    /// the batch of a single writer, so that replies, reads and a shutdown wait no longer either.
+    /// The maximum number of waiting committed commands that are applied together, to share the fixed cost. They take
+    /// no longer than a single writer's batch, so that replies, reads and a shutdown wait no longer either.
     pub(crate) fn joined_commands_max(&self, now: Instant) -> usize {
         let time = self.request_timeout.mul_f64(WINDOW / BATCHES as f64);
         self.estimator.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
     }
 
-    /// If batches take long, as at a distant member, more of them start at even intervals. Commands would otherwise wait
-    /// for most of a round trip.
+    /// Whether an extra batch may start. If batches take long, as at a distant member, more of them start at even
+    /// intervals. Commands would otherwise wait for most of a round trip.
     fn has_further_slot(&self, pending: PendingCommands, now: Instant) -> bool {
         let interval = self.latency(now) / BATCHES_MAX as u32;
         let is_due = self.began.is_none_or(|began| interval <= now.saturating_duration_since(began));
@@ -172,17 +176,19 @@ impl Admission {
         is_distant && is_due && pending.batches < BATCHES_MAX && pending.bytes < BATCH_BYTES_MAX
     }
 
-    /// Zero unless it has been measured lately.
+    /// The median latency of the newest batches, or zero if none was measured lately.
     fn latency(&self, now: Instant) -> Duration {
         let mut latencies = self.latencies;
         latencies.sort_unstable();
         if self.is_moving(now) { latencies[1] } else { Duration::ZERO }
     }
 
-    /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
+    /// The time that a command must have left before its timeout to be sent in the next batch. A fresh command always
+    /// has it.
     pub(crate) fn time_needed(&self, window: &AdmissionWindow, now: Instant) -> Duration {
-        // Other members' batches make the latency vary from round to round. That counts in proportion to their share, and
-        // in full from one half. More than double is taken for a pause.
+        // Other members' batches make the latency vary from round to round. The variation counts in proportion to their
+        // share of the commands, and in full from a share of one half. A latency above twice the median is treated as a
+        // pause.
         let median = self.latency(now);
         let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * median);
         let weight = if window.has_others { 1.0 } else { 2.0 * self.estimator.others_share(window.per_command, now) };
@@ -201,7 +207,7 @@ impl Admission {
         self.backlog.members()
     }
 
-    /// Whether a batch of this member was answered within the request timeout.
+    /// Whether a batch of this member got a response within the request timeout.
     pub(crate) fn is_moving(&self, now: Instant) -> bool {
         self.last_response
             .is_some_and(|last_response| now.saturating_duration_since(last_response) < self.request_timeout)
@@ -217,8 +223,9 @@ impl Admission {
         self.request_timeout.mul_f64(WINDOW / 2.0) <= self.backlog()
     }
 
-    /// Records the start of a batch. Two batches that start together are applied and answered together, and leave the
-    /// group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this one.
+    /// Records the start of a batch. Two batches that start together are applied and responded to together, and leave
+    /// the group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this
+    /// one.
     pub(crate) fn began(&mut self, window: &AdmissionWindow, commands: usize, now: Instant) {
         self.began = Some(now);
         if window.used == 0 {
@@ -255,7 +262,7 @@ impl Admission {
         self.is_staggering = false;
     }
 
-    /// Measures this member's backlog. Returns what to tell the others, unless the member is idle.
+    /// Measures this member's backlog. Returns the report for the other members, unless the member is idle.
     pub(crate) fn sample(&mut self, progress: BacklogSample<'_>, now: Instant) -> Option<BacklogReport> {
         let cost = self.estimator.cost().unwrap_or_default();
         self.is_staggering = false;
@@ -281,15 +288,16 @@ impl Admission {
 impl AdmissionWindow {
     /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
-        // Waiting for space keeps batches from splitting into ever smaller ones. A second batch may have exceeded its
-        // size by most of a call, and noise in the cost by an eighth. An odd window needs a slack of at least one.
+        // Waiting for space keeps batches from splitting into ever smaller ones. The slack covers a second batch that
+        // exceeded its size by most of a call, and an eighth for noise in the cost. A window of odd size needs a slack
+        // of at least one.
         let excess = if self.batches > 1 { commands.saturating_sub(1) } else { 0 };
         let slack = self.batch.div_ceil(8) + excess;
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
         !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)
     }
 
-    /// Whether a batch that has `calls` with `commands` takes a further call of `next` commands.
+    /// Whether a batch that has `calls` calls with `commands` commands accepts a further call of `next` commands.
     pub(crate) fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
         let total = self.used + commands + next;
         // A single writer's only batch may exceed its size only if a second one still fits, or the group would idle.
@@ -299,42 +307,47 @@ impl AdmissionWindow {
     }
 }
 
-/// Batches of one member that are under way at the same time: one travels while the other is applied.
+/// The number of batches that one member has in flight: one is in transit while the other is applied.
 const BATCHES: usize = 2;
 
-/// With so many, a command waits for at most a quarter of a window, which is half of the time that it may wait.
+/// The maximum number of batches that one member has in flight. With this many, a command waits for at most a quarter
+/// of a window, which is half of the time that it may wait.
 pub(crate) const BATCHES_MAX: usize = 4;
 
 /// A call that exceeds this size has a batch of its own.
 pub(crate) const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// The group's window, as a share of the request timeout. A larger window covers a longer round trip, and a smaller one
-/// a larger error in the cost. At one half, commands that cost twice as much as measured are still answered.
+/// a larger error in the cost. At one half, commands that cost twice as much as measured still get their response in
+/// time.
 const WINDOW: f64 = 0.5;
 
-/// This part of the window is divided equally, and the rest by each member's share of the recent commands. So a single
-/// writer gets over three quarters, and each round brings writers that all want more a quarter closer to equal parts.
+/// This fraction of the window is divided equally among the members, and the rest by each member's share of the recent
+/// commands. So a single writer gets over three quarters, and when all writers want more, each round moves their parts
+/// a quarter of the way towards equal parts.
 const EQUAL_PART: f64 = 0.25;
 
-/// The most time that a command needs, as a share of the request timeout. It divides the time outside the window equally
-/// between the queue and errors in the prediction.
+/// The maximum time that a command must have left to be sent, as a share of the request timeout. This value divides the
+/// time outside the window equally between queueing and prediction errors.
 const NEEDED_MAX: f64 = WINDOW.midpoint(1.0);
 
-/// A command needs this multiple of the measured latency, and so the most when the group's window is full.
+/// A command must have this multiple of the measured latency left, which reaches `NEEDED_MAX` when the group's window
+/// is full.
 const LATENCY_MARGIN: f64 = NEEDED_MAX / WINDOW;
 
-/// It also needs this multiple of its member's work ahead of it, which a burst raises before any latency shows it. Other
-/// members' batches don't vary that work, so half the margin suffices.
+/// A command must also have left this multiple of the work that its member has sent ahead of it. A burst raises that
+/// work before it raises any latency. Other members' batches don't vary that work, so half the margin suffices.
 const WORK_MARGIN: f64 = LATENCY_MARGIN.midpoint(1.0);
 
 /// A member with a longer backlog, as a share of the request timeout, is slower than the majority. It sends nothing,
-/// since it would compute the replies too late. This is halfway between the window and the most that a command needs.
+/// since it would compute the replies too late. This is halfway between the window and `NEEDED_MAX`.
 const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
 
 /// Measured costs differ by up to this share between equally fast members.
 const COST_NOISE: f64 = 1.0 / 8.0;
 
-/// A batch may always take this multiple of the fixed cost, which smaller batches would only repeat.
+/// A batch may always take this multiple of the fixed cost, since smaller batches would only pay the fixed cost more
+/// often.
 const FIXED_COSTS_MIN: f64 = 1.5;
 
 /// The size of a batch while nothing is known about the cost of commands.
@@ -343,10 +356,10 @@ const FIRST_COMMANDS_MAX: usize = 32;
 /// A batch has at most this multiple of the recently measured commands.
 const GROWTH_MAX: f64 = 16.0;
 
-/// The window of commands that take no measurable time.
+/// The window size if commands take no measurable time.
 const COMMANDS_MAX: f64 = 1e9;
 
-/// Further applies are counted together.
+/// The maximum length of `Admission::ahead`. Further applies are merged into its last element.
 const AHEAD_MAX: usize = 1_024;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What a member tells about its program and its group, in the body of a message's frame.
+//! The versions of its program and its group that a member announces in the body of a message's frame.
 //!
 //! Release 0.7.0 ignores the body, and sends none. A message and its body arrive together, so a message without one proves that
 //! its sender has protocol 1.
@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::schema::shape::Shape;
 use crate::versions::Version;
 
-/// Later releases may append fields, which earlier ones ignore.
+/// A member's announcement of its versions. Later releases may append fields, which earlier ones ignore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionAnnouncement {
     pub(crate) own: Version,
     /// [`Version::FIRST`] without a group.
     pub(crate) group: Version,
-    /// Only with an answer: the sender's command type, and those of its members that lack some of its commands.
+    /// Sent only with a response: the sender's command type, and those of its members that lack some of its commands.
     pub(crate) commands: Vec<Shape>,
 }
 

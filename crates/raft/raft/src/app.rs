@@ -113,7 +113,8 @@ pub trait App: Send + Sync + 'static {
         None
     }
 
-    /// What [`compare_replicas`](crate::RaftNode::compare_replicas) hashes. It is never stored or restored.
+    /// The items that [`compare_replicas`](crate::RaftNode::compare_replicas) hashes. They are never stored or
+    /// restored.
     ///
     /// Equal states must yield the same items, in any order. Override it if an item of the [`snapshot`](Self::snapshot)
     /// contains a `HashMap` or `HashSet`, whose encoding differs between members: sort it, or make each entry an item.
@@ -244,7 +245,7 @@ pub trait Database {
     /// The sync failed.
     fn sync(&mut self) -> io::Result<()>;
 
-    /// A [`sync`](Self::sync) of the commits so far, which runs beside later commands and reads.
+    /// A [`sync`](Self::sync) of the commits so far, which runs concurrently with later commands and reads.
     #[doc(hidden)]
     fn background_sync(&mut self) -> Option<BackgroundSync> {
         None
@@ -262,7 +263,7 @@ pub trait Database {
     }
 }
 
-/// Returns false if the log must keep its entries for now.
+/// A sync that runs in the background. It returns false if the log must keep its entries for now.
 pub type BackgroundSync = Box<dyn FnOnce() -> io::Result<bool> + Send>;
 
 /// A table of opaque records in a [`Database`]. The application's `snapshot` and `restore` can ignore it.

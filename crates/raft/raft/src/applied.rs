@@ -51,7 +51,7 @@ impl AppliedState {
         }
     }
 
-    /// Whether to execute a batch. The numbers of a member's executed batches only rise, so a repetition has no effect.
+    /// Whether to execute a batch. The numbers of a member's executed batches only rise, so a duplicate has no effect.
     ///
     /// A removed member has no number any more, and its late batches are refused.
     pub(crate) fn admit(&mut self, batch: BatchId) -> bool {

@@ -1,6 +1,7 @@
 //! The protocol version of the log entries that this thread is applying.
 //!
-//! A block store takes its rules from it. Unlike a hook, it reaches that store through a wrapper that forwards nothing.
+//! A block store chooses its rules by this version. Unlike a trait method, a thread-local value reaches the store even
+//! through a wrapper that forwards nothing.
 
 use core::cell::Cell;
 

@@ -86,13 +86,14 @@ impl<A: App> RaftNode<A> {
             // Read after the freeze, since the state may contain commands of a version that was just reached.
             let version = running.health.versions.heard();
             let written = destination.write(&applied, version, snapshot, &schema).and_then(|()| {
-                // A stop closes the sources of a snapshot, and an application may take that for their end.
+                // A stop closes the snapshot's data sources, and an application may mistake that for the end of the
+                // data.
                 if running.state.is_stopping() { Err(io::ErrorKind::Interrupted.into()) } else { destination.publish() }
             });
             written.inspect_err(|_| drop(fs::remove_file(&destination.unfinished))).map(|()| applied.position.index)
         };
         let written = with_files(&flusher.files, write).await;
-        // The stop waits for it.
+        // Release the flusher early, because a stop of the member waits for it.
         drop(flusher);
         match written {
             Ok(index) => Ok(index),
@@ -109,7 +110,7 @@ pub(crate) enum Content {
     WithoutBlocks,
 }
 
-/// The snapshot ends with an error once the member is stopping.
+/// Freezes the state for a backup. Writing the snapshot fails once the member is stopping.
 fn freeze<A: App>(state: &Arc<AppState<A>>, destination: &Destination) -> io::Result<(AppliedState, Snapshot)> {
     let lost = Arc::<AtomicU64>::default();
     let purpose = match destination.content {
@@ -271,7 +272,7 @@ fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> 
 /// A verified backup, whose bytes can't change unnoticed.
 pub(crate) struct Imported {
     path: PathBuf,
-    /// Has the backup under the name [`RECEIVED`].
+    /// The file store that has the backup under the name [`RECEIVED`].
     source: Arc<dyn FileStore>,
 }
 
@@ -352,11 +353,12 @@ fn rewrite(source: Arc<dyn FileStore>, files: &Arc<dyn FileStore>, genesis: Memb
     files.remove(RECEIVED)
 }
 
-/// The format whose body ends with a [`Description`].
+/// The backup format whose body ends with a [`Description`].
 const DESCRIBED_FORMAT: u8 = 3;
 
-/// The same layout, for [`Content::WithoutBlocks`].
+/// The backup format with the same layout as `DESCRIBED_FORMAT`, for [`Content::WithoutBlocks`].
 const WITHOUT_BLOCKS_FORMAT: u8 = 4;
 
-/// Terms serve as fencing tokens, so a restored group must pass the old one, even after forced recoveries of that one.
+/// Terms serve as fencing tokens, so a restored group's term must exceed the old group's, even after forced recoveries
+/// of the old group.
 const RESTORE_TERMS_AHEAD: u64 = 1_000 * TERMS_AHEAD;

@@ -1,4 +1,4 @@
-//! The body of a log entry: commands that one member took at the same time.
+//! The body of a log entry: a batch of commands that one member accepted at the same time.
 
 use core::time::Duration;
 use std::io;
@@ -10,7 +10,7 @@ use crate::admission::kinds::CommandKind;
 use crate::error::{Error, ErrorKind};
 use crate::external::command::OriginalCommand;
 
-/// The name of a batch, which is the same in every repetition.
+/// The id of a batch, which is the same in every retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchId {
     pub(crate) node: NodeId,
@@ -19,7 +19,7 @@ pub(crate) struct BatchId {
     pub(crate) sequence: Sequence,
 }
 
-/// What precedes the commands of a batch.
+/// The header that precedes the commands of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
     pub(crate) id: BatchId,
@@ -81,7 +81,7 @@ pub(crate) fn marker(requester: NodeId, token: u64) -> Bytes {
     encode(BatchHeader { id, horizon: None }, core::iter::empty())
 }
 
-/// The asker and the token, if `entry` is a marker.
+/// The requester and the token, if `entry` is a marker.
 pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
     let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
     let (BatchHeader { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
@@ -92,11 +92,11 @@ pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
 pub(crate) struct EncodedCall {
     /// [`PREFIX_BYTES_MAX`] spare bytes, and then the commands.
     pub(crate) bytes: Vec<u8>,
-    /// Takes the place of `bytes` once a batch shares them.
+    /// Replaces `bytes` once a batch shares them.
     pub(crate) shared: Option<Bytes>,
     /// Where in `bytes` each command but the first begins.
     pub(crate) splits: Vec<usize>,
-    /// The commands that the application wants back, by their places in the call.
+    /// The commands that the application wants back, by their indexes in the call.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
     pub(crate) adds_blocks: bool,
     /// The kind of the first command.
@@ -129,7 +129,7 @@ impl EncodedCall {
         core::iter::once(self.kind).chain(self.later_kinds.iter().copied())
     }
 
-    /// What [`encode`] returns for this call alone, without a copy of the command.
+    /// Returns the same bytes as [`encode`] for this call alone, without copying the command.
     ///
     /// `None` if the call has several commands, if an earlier batch shares its bytes, or if the entry would keep much unused
     /// memory.
@@ -153,7 +153,7 @@ impl EncodedCall {
         ranges.filter_map(|(start, end)| bytes.get(start..end))
     }
 
-    /// What counts against [`COMMAND_BYTES_MAX`].
+    /// The size that counts against [`COMMAND_BYTES_MAX`].
     pub(crate) const fn size(&self) -> usize {
         let bytes = if let Some(shared) = &self.shared { shared.len() } else { self.bytes.len() };
         bytes - PREFIX_BYTES_MAX + 4 * self.splits.len()
@@ -163,7 +163,7 @@ impl EncodedCall {
 /// The most bytes of an encoded command: a little less than 4 MiB, so that its entry fits a frame.
 pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
 
-/// The refusal of a command of at least `bytes`, which exceed [`COMMAND_BYTES_MAX`].
+/// The error for a command of at least `bytes` bytes, which exceeds [`COMMAND_BYTES_MAX`].
 #[must_use]
 pub fn command_too_large(bytes: usize) -> Error {
     ErrorKind::TooLarge
@@ -174,7 +174,7 @@ const FORMAT_1: u8 = 1;
 const FORMAT_2: u8 = 2;
 const HEADER_BYTES_MAX: usize = 41;
 
-/// What precedes the first command of a batch: the header, and the command's length.
+/// The maximum size of the bytes before the first command of a batch: the header, and the command's length.
 const PREFIX_BYTES_MAX: usize = HEADER_BYTES_MAX + 4;
 
 const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);

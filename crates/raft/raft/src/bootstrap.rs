@@ -4,7 +4,8 @@
 //! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
 //! therefore never votes. `add_member` admits only a node that is polling, so it can't add a member of another group.
 //!
-//! The answers carry the versions and the command types of their senders, so a member knows those of its group before it starts.
+//! The responses carry the versions and the command types of their senders, so a member knows those of its group before
+//! it starts.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,8 +36,8 @@ pub(crate) struct BootstrapTask<'a> {
 type BootstrapRound = BTreeMap<NodeId, (Incarnation, InquiryResponse, Option<VersionAnnouncement>)>;
 
 impl BootstrapTask<'_> {
-    /// Waits until this member founds a group or is named by one. Returns the group's first configuration, and
-    /// its versions.
+    /// Waits until this member bootstraps a group, or a group's configuration names it. Returns the group's first
+    /// configuration, and its versions.
     pub(crate) async fn genesis(&self, delay: Duration) -> Result<(Membership, Version), Error> {
         if !delay.is_zero() {
             info!(?delay, "waiting_for_former_peers_before_founding_a_group");
@@ -101,7 +102,7 @@ impl BootstrapTask<'_> {
         self.version.require(*group).map(|()| *group)
     }
 
-    /// Asks all connected peers, and answers their questions meanwhile.
+    /// Asks all connected peers, and responds to their inquiries meanwhile.
     async fn ask_all(&self, number: u64) -> Result<BootstrapRound, Error> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
@@ -137,7 +138,7 @@ impl BootstrapTask<'_> {
                 }
                 Some(Message::Answer { round, answer: response }) if round == number => {
                     awaited.remove(&from.node);
-                    // A member's types are a message of their own, which may be lost.
+                    // A member's types come in a separate message, which may be lost.
                     if matches!(response, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, response, announced))].into());
                     }
@@ -159,7 +160,8 @@ impl BootstrapTask<'_> {
         VersionAnnouncement::new(self.version, Version::FIRST)
     }
 
-    /// A member with a veto stops once it finds that there is no group to join, which is before it could bootstrap one.
+    /// Fails if this member has a veto against bootstrapping and finds no group to join. That happens before it could
+    /// bootstrap one.
     fn check_veto(&self, round: &BootstrapRound) -> Result<(), Error> {
         let Some(veto) = self.veto else { return Ok(()) };
         let is_empty = |node| match round.get(node) {
@@ -205,12 +207,12 @@ impl BootstrapTask<'_> {
     }
 }
 
-/// The next multiple of the shortest round, at which unanswered questions are repeated.
+/// The next multiple of the shortest round, when inquiries without a response are repeated.
 fn next_look(began: Instant, elapsed: Duration) -> Instant {
     began + ROUND_TIME_MIN * (elapsed.as_millis() / ROUND_TIME_MIN.as_millis() + 1) as u32
 }
 
-/// The answer of a running member to an inquiry. Only a configuration that can't be undone decides.
+/// A running member's response to an inquiry. It is based only on a configuration that can't be rolled back.
 pub(crate) fn member_response(
     requester: Peer,
     genesis: &Membership,
@@ -236,6 +238,6 @@ pub(crate) fn closed() -> Error {
 const ROUND_TIME_MIN: Duration = Duration::from_millis(50);
 const ROUND_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// Members never start at the same moment.
+/// The delay before the first reminder is logged, since members never start at the same moment.
 const FIRST_REMINDER: Duration = Duration::from_secs(5);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

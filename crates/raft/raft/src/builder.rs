@@ -58,7 +58,7 @@ type OpenTransport = Box<dyn FnOnce(Binding) -> BoxFuture<io::Result<Arc<dyn Tra
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 impl<A: App> RaftNode<A> {
-    /// Begins the options of the member `id`. `app` has the state before the first command, or an opened database.
+    /// Creates a builder for the member `id`. `app` has the state before the first command, or an opened database.
     #[doc(alias = "new")]
     pub fn builder(id: NodeId, app: A) -> Builder<A> {
         let (members, config, origin) = Default::default();
@@ -188,10 +188,10 @@ impl<A: App> Builder<A> {
 
     /// Turns off the [check of stored types](Self::accept_type_change). **An incompatible edit then misreads existing data.**
     ///
-    /// Use this option if a `Deserialize` implementation must not run without real data, for example because it panics when
-    /// the deserializer returns an error. The member forgets its recorded types, and its peers can't compare theirs with them.
-    /// Commands and snapshot items are still decoded on trial before they are stored. Only [`App::command_version`] then
-    /// keeps a new command from older members.
+    /// Use this option if a `Deserialize` implementation must not run without real data, for example because it panics
+    /// when the deserializer returns an error. The member forgets its recorded types, and its peers can't compare
+    /// theirs with them. Commands and snapshot items are still test-decoded before they are stored. Only
+    /// [`App::command_version`] then keeps a new command from older members.
     pub const fn without_type_check(mut self) -> Self {
         self.type_check = TypeCheck::Off;
         self

@@ -9,7 +9,7 @@ use crate::external::peers::PendingResponses;
 use crate::message::Message;
 use crate::transfer::import::SnapshotChunk;
 
-/// Runs until the transport is closed. A transfer that finds its queue full is dropped, and requested again.
+/// Runs until the transport is closed. A transfer whose queue is full is dropped, and requested again.
 pub(crate) async fn dispatch(
     transport: Arc<dyn Transport>,
     chunks: mpsc::Sender<SnapshotChunk>,
@@ -25,5 +25,5 @@ pub(crate) async fn dispatch(
     }
 }
 
-/// Each receiver asks for one transfer at a time, so only repetitions queue up.
+/// Each receiver asks for one transfer at a time, so only duplicates queue up.
 pub(crate) const QUEUED_MAX: usize = 4;

@@ -1,4 +1,4 @@
-//! Ends the writing or reading of a snapshot that nobody needs any more.
+//! Cancels the writing or reading of a snapshot that is no longer needed.
 
 use std::io::{self, BufRead, Read, Write};
 

@@ -1,7 +1,7 @@
 //! The file `committed`, which names the last entry applied before a shutdown.
 //!
 //! The next start applies the log up to that entry without waiting for a leader. The file is only a hint: it is ignored
-//! if it is damaged, or if the log lacks that very entry.
+//! if it is damaged, or if the log lacks exactly that entry.
 
 use std::io;
 

@@ -120,7 +120,7 @@ impl<'a, A: App> ComparisonPoll<'a, A> {
         self.result()
     }
 
-    /// Polls until no connected member is awaited, or nobody has been hashing for the request timeout.
+    /// Polls until no connected member is awaited, or no member has been hashing for the request timeout.
     async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<DigestProgress>) -> bool) {
         let (RunningMember { transport, machine, driver, .. }, token) = (self.running, self.token);
         let own = driver.node();

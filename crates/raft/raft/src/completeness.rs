@@ -1,7 +1,8 @@
 //! The rules that keep a copy of every block on a majority of the voters, although snapshots omit the blocks.
 //!
-//! A learner is promoted only once it is complete. A member is demoted or removed only once a majority of the remaining voters
-//! is. Only reports count that answer a question of the same call, from members that have applied all entries committed before it.
+//! A learner is promoted only once it is complete, which means that it has all blocks. A member is demoted or removed
+//! only once a majority of the remaining voters is complete. A report counts only if it responds to a query of the same
+//! call, and comes from a member that has applied all entries committed before it.
 //!
 //! The calling member checks the rules, and the leader makes the change only if the voters are still the checked ones.
 
@@ -21,12 +22,12 @@ use crate::node::RaftNode;
 use crate::running_member::RunningMember;
 use crate::storage::files::with_files;
 
-/// The members that must be complete.
+/// The members that must have all blocks before a membership change.
 #[derive(Default)]
 pub(crate) struct RequiredMembers {
-    /// Each of these.
+    /// Each of these members must be complete.
     pub(crate) promoted: BTreeSet<NodeId>,
-    /// A majority of these, unless there are none.
+    /// A majority of these voters must be complete, unless the set is empty.
     pub(crate) voters: BTreeSet<NodeId>,
 }
 
@@ -111,7 +112,7 @@ impl<A: App> RunningMember<A> {
         (BlockStatus { applied, report: report.as_ref().map(StoreReport::blocks) }, report)
     }
 
-    /// This member's regular report, or its response to the question of a process.
+    /// This member's regular report, or its response to a peer process's query.
     pub(crate) fn store_messages(&self, responses: Option<(BootNonce, u64)>) -> Vec<Message> {
         let (status, report) = self.store_status();
         let full_store = self.store.as_ref().filter(|_| report.as_ref().is_some_and(|report| report.health.is_full));
@@ -120,7 +121,7 @@ impl<A: App> RunningMember<A> {
         condition.into_iter().chain(volume).chain([Message::Blocks { status, answers: responses }]).collect()
     }
 
-    /// A block that was lost may have been found since, so a new question makes this member ask for it again.
+    /// A block that was lost may have been found since, so a new query makes this member ask for it again.
     pub(crate) fn respond_to_block_query(&self, requester: Peer, token: u64) {
         let earlier = self.health.table.lock().block_requesters.insert(requester.node, (requester, token));
         if let Some(store) = self.store.as_ref().filter(|_| earlier != Some((requester, token))) {
@@ -135,14 +136,14 @@ impl<A: App> RunningMember<A> {
         self.health.table.lock().store_conditions.insert(from.node, (from, condition));
     }
 
-    /// What the connected process of a peer has last said about its store.
+    /// The store condition that a peer's connected process last reported.
     pub(crate) fn store_condition(&self, id: NodeId) -> Option<StoreCondition> {
         let process = self.transport.peers().into_iter().find(|link| link.node == id)?.connected?;
         let table = self.health.table.lock();
         table.store_conditions.get(&id).filter(|(from, _)| *from == process).map(|(_, condition)| condition.clone())
     }
 
-    /// Keeps a peer's regular report, or its answer to a question of this process.
+    /// Records a peer's regular report, or its response to a query from this process.
     pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, responses: Option<(BootNonce, u64)>) {
         let mut table = self.health.table.lock();
         let Some((requester, token)) = responses else {
@@ -202,7 +203,8 @@ impl<A: App> RaftNode<A> {
         self.until_stopped(running.until_complete(&RequiredMembers { voters, ..RequiredMembers::default() })).await
     }
 
-    /// Accepts this member's block store in place of the one that it had before. **Blocks that only that one had are lost.**
+    /// Accepts this member's block store in place of the one that it had before. **Blocks that only the earlier store
+    /// had are lost.**
     ///
     /// A member recognises its store at each start. If the store was replaced or emptied, the member refills it from the others,
     /// and then accepts it by itself. But if it lacks blocks that no member has, its volume may just not be mounted. Puts,
@@ -214,7 +216,7 @@ impl<A: App> RaftNode<A> {
     pub async fn accept_store(&self) -> Result<(), Error> {
         let running = self.in_time(self.caught_up()).await?;
         let Some(store) = running.store.clone() else { return Ok(()) };
-        // Afterwards, a start trusts the store except for the blocks that the saved state has as missing.
+        // Afterwards, a start trusts the store except for the blocks that the saved state lists as missing.
         let is_checked = |_: &A| {
             let report = store.report();
             (report.is_recognised || report.health.missing.is_some()).then_some(report.is_recognised)
@@ -228,6 +230,6 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// The pause between two questions doubles between these limits.
+/// The pause between two queries doubles between these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);

@@ -1,4 +1,4 @@
-//! The digests of its state that a member computes when a peer compares the replicas.
+//! Computes digests of a member's state when a peer compares the replicas.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::snapshot::Snapshot;
 use crate::storage::files::{FileStore, with_files};
 
-/// How far a member is with a comparison.
+/// A member's progress in a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DigestProgress {
     /// The member will freeze its state when it applies the comparison's marker.
@@ -78,7 +78,8 @@ impl DigestService {
         (DigestProgress::Ready, Some(work))
     }
 
-    /// The state machine has applied a marker. A marker that nobody announced, as in a replay, costs nothing.
+    /// Called when the state machine has applied a marker. A marker that wasn't announced, as in a replay, costs
+    /// nothing.
     pub(crate) fn marked(&self, requester: NodeId, token: u64, freeze: impl FnOnce() -> FrozenState) {
         let take = |request: &mut DigestRequest| request.frozen.take_if(|_| request.token == token);
         let wanted = self.requests.lock().get_mut(&requester).and_then(take);
@@ -97,15 +98,16 @@ impl Digest {
     }
 }
 
-/// Hashes a stream as a whole, and as items after their lengths. Any other format counts as arbitrary items.
+/// Hashes a stream in two ways: as a whole, and as length-prefixed items. A stream in any other format is split into
+/// arbitrary items.
 struct SnapshotHasher<'a> {
     is_wanted: &'a dyn Fn() -> bool,
     all: Xxh3,
     item: Xxh3,
     sum: u128,
-    /// The bytes of the next length so far.
+    /// The bytes of the next length prefix that have arrived so far.
     length: Vec<u8>,
-    /// The bytes that the present item lacks.
+    /// The number of bytes that remain of the current item.
     rest: usize,
 }
 

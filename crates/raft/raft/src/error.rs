@@ -23,9 +23,10 @@ pub struct Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// No majority answered in time, or the member is [superseded](crate::RaftNode::superseded_by). Repeat the request, here or at another member.
+    /// No majority responded in time, or the member is [superseded](crate::RaftNode::superseded_by). Repeat the
+    /// request, here or at another member.
     Unavailable,
-    /// The command may have taken effect, or may still do so, once. A repetition would be a second command.
+    /// The command may have taken effect, or may still do so, once. A retry would be a second command.
     Unknown,
     /// The command has more than [`COMMAND_BYTES_MAX`](crate::COMMAND_BYTES_MAX) bytes.
     TooLarge,
@@ -37,7 +38,7 @@ pub enum ErrorKind {
     ///
     /// `snapshot`, `backup` and `compare_replicas` also return this kind for a failure that leaves the member running.
     Failed,
-    /// The member's data is lost, damaged, older than its promises, or in use twice. Replace it by a member with a new id.
+    /// The member's data is lost, damaged, rolled back, or in use twice. Replace it by a member with a new id.
     ///
     /// That covers its log, snapshot, identity and block list. A damaged block is repaired instead.
     DataLost,
@@ -47,10 +48,10 @@ pub enum ErrorKind {
     ///
     /// A member whose program is too old for its group also stops with this kind.
     Unsupported,
-    /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A repetition would override it.
+    /// Another call changed the voters during [`set_voters`](crate::RaftNode::set_voters). A retry would override it.
     Conflict,
-    /// The block store of this member or of a voter is full, or the volume of its block list nearly is. Reads and removals still
-    /// work. Puts and commands that enlarge the state do once there is space.
+    /// The block store of this member or of a voter is full, or the volume of its block list nearly is. Reads and
+    /// removals still work. Puts and commands that enlarge the state work again once there is space.
     ///
     /// A start, a snapshot or a backup also fails with this kind if the disk is full, and a member stops with it if it can't
     /// write its log. Free some space, and repeat the call or start the member again.
@@ -58,7 +59,7 @@ pub enum ErrorKind {
 }
 
 impl Error {
-    /// For `blockraft-raft-blocks`, whose reads can outlast their member.
+    /// The error of a stopped member, for `blockraft-raft-blocks`, whose reads can outlast their member.
     #[doc(hidden)]
     #[must_use]
     pub fn stopped() -> Self {
@@ -94,7 +95,7 @@ impl ErrorKind {
     }
 }
 
-/// As `source`, which skips the error that an `io::Error` or an `Arc` holds.
+/// Like `Error::source`, but also returns the error that an `io::Error` or an `Arc` holds, which `source` skips.
 fn next_cause<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a (dyn StdError + 'static)> {
     if let Some(held) = find::<io::Error>(error).and_then(io::Error::get_ref) {
         return Some(held);

@@ -30,7 +30,7 @@ pub(crate) struct Flusher<A> {
     pub(crate) syncs_in_background: bool,
     log_limit: Arc<LogLimit>,
     schema: Arc<Schema>,
-    /// About the bytes of all entries applied since the start.
+    /// The approximate size of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
     /// Locked before the state, and for as long as the snapshot file is being replaced.
     stored: Mutex<StoredState>,
@@ -41,7 +41,7 @@ struct StoredState {
     anchor: Anchor,
     /// The value of `applied_bytes` at this state.
     applied_bytes: u64,
-    /// The further bytes from which another snapshot is worth its cost.
+    /// The number of further applied bytes after which another snapshot is worth its cost.
     interval: u64,
     /// Whether a caller asked for this snapshot, and the driver doesn't know of it yet.
     is_unreported: bool,
@@ -74,7 +74,7 @@ impl<A: App> Flusher<A> {
         Ok(self.try_sync()?.unwrap_or_else(|| self.anchor()))
     }
 
-    /// As [`sync`](Self::sync); `None` if the database has put the sync off.
+    /// As [`sync`](Self::sync); `None` if the database has deferred the sync.
     pub(crate) fn try_sync(&self) -> io::Result<Option<Anchor>> {
         let mut stored = self.stored.lock();
         let (anchor, rest) = self.state.change(|AppReplica { app, applied }| {

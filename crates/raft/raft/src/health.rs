@@ -1,4 +1,4 @@
-//! What a member knows about the health of its peers.
+//! Tracks the health of a member's peers.
 
 use core::sync::atomic::AtomicU64;
 use core::time::Duration;
@@ -45,7 +45,7 @@ pub struct PeerHealth {
     pub app_version: Option<u32>,
     /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
     pub snapshot_error: Option<String>,
-    /// What the peer has reported about its block store; `None` for other applications.
+    /// The reported health of the peer's block store; `None` for other applications.
     #[serde(default)]
     pub blocks: Option<BlockHealth>,
     /// Why the leader can't read the log entry that the peer needs next. Only the leader knows it.
@@ -68,13 +68,13 @@ pub(crate) struct Health {
     /// Makes this member send its status at once.
     pub(crate) news: Notify,
     pub(crate) table: Mutex<HealthTable>,
-    /// The token of the newest question about the peers' blocks.
+    /// The token of the newest query about the peers' blocks.
     pub(crate) block_questions: AtomicU64,
 }
 
 #[derive(Default)]
 pub(crate) struct HealthTable {
-    /// Has only members.
+    /// The last contact with each peer. It contains only members.
     pub(crate) contacts: BTreeMap<NodeId, PeerContact>,
     /// The snapshot transfers that failed at this end, by receiver.
     pub(crate) failures: BTreeMap<NodeId, (Instant, TransferFailure)>,
@@ -84,9 +84,9 @@ pub(crate) struct HealthTable {
     pub(crate) store_conditions: BTreeMap<NodeId, (Peer, StoreCondition)>,
     /// The members whose last report of a full store was about the volume of their state.
     pub(crate) full_volumes: BTreeSet<NodeId>,
-    /// The block reports that are answers to questions, with their tokens.
+    /// The block reports that are responses to queries, with their tokens.
     pub(crate) block_responses: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
-    /// The last question of each member.
+    /// The last block query from each member.
     pub(crate) block_requesters: BTreeMap<NodeId, (Peer, u64)>,
 }
 
@@ -100,7 +100,8 @@ pub(crate) struct PeerReport {
     pub(crate) process: Peer,
     pub(crate) status: StatusMessage,
     pub(crate) protocol: u32,
-    /// The commit index on arrival. Against a later one, every peer of a busy group would seem to lag.
+    /// The commit index when the report arrived. Compared with a later one, every peer of a busy group would seem to
+    /// lag.
     pub(crate) committed: LogIndex,
 }
 

@@ -70,7 +70,7 @@ impl<A: App> Inbox<A> {
                 }
                 None => {}
             }
-            // A flood of frames must not keep the driver from its turn.
+            // A flood of frames must not starve the driver.
             tokio::task::coop::consume_budget().await;
         }
     }

@@ -1,8 +1,8 @@
 //! How long a leader's state machine may be behind a voter's before the leader hands over.
 //!
-//! Followers compute their own replies, and a forwarded batch is answered at its commit. So the leader's state machine
-//! holds up only the leader's own callers. A handover would cancel its `while_leader` work, which the next leader begins
-//! again, so it is worthwhile only if `apply` seems to hang.
+//! Followers compute their own replies, and a forwarded batch gets its response at the commit. So the leader's state
+//! machine holds up only the leader's own callers. A handover would cancel its `while_leader` work, which the next
+//! leader begins again, so it is worthwhile only if `apply` seems to hang.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
@@ -32,5 +32,6 @@ impl LagRule {
     }
 }
 
-/// The default request timeout. A shorter one asks for early refusals, and doesn't make a slow `apply` a hang.
+/// The minimum time after which an `apply` counts as hanging: the default request timeout. A shorter request timeout
+/// asks for early refusals, and doesn't mean that a slow `apply` hangs.
 const HANG_TIME_MIN: Duration = Duration::from_secs(10);

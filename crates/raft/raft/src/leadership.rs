@@ -1,4 +1,4 @@
-//! Who leads the group, as one member sees it.
+//! The group's leader, as one member sees it.
 
 use blockraft_types::{NodeId, Term};
 use serde::{Deserialize, Serialize};

@@ -11,11 +11,12 @@
 //! read `raft-groups.md` to operate a group. To replicate a block store, use `blockraft-raft-blocks`. The crate `blockraft`
 //! re-exports both crates, together with logs and a transport.
 //!
-//! # Dependencies
+//! # Related crates
 //!
-//! Layer 4, built on `blockraft-driver` and `blockraft-peers`. For production, add `blockraft-log-file` and
-//! `blockraft-transport-quic`, as the example service `job-queue` does. `blockraft-testkit` simulates faults. The IPFS
-//! node doesn't use this crate, because it replicates block data outside the log and has its own stored formats.
+//! This crate builds on `blockraft-driver` and `blockraft-peers`. For production, use `blockraft`, or add
+//! `blockraft-log-file` and `blockraft-transport-quic` to this crate, as the example service `job-queue` does.
+//! `blockraft-testkit` simulates faults. The IPFS node doesn't use this crate, because it replicates block data outside
+//! the log and has its own stored formats.
 //!
 //! # Example
 //!

@@ -64,7 +64,7 @@ impl LogLimit {
         });
     }
 
-    /// Measures the snapshot and the volume. Blocks.
+    /// Measures the snapshot and the volume. This call blocks.
     pub(crate) fn measure(&self, files: &dyn FileStore, log_bytes: u64) {
         let stored = files.length(SNAPSHOT).unwrap_or(0);
         let space = files.log_space();
@@ -103,10 +103,11 @@ impl LogLimit {
     }
 }
 
-/// A log store takes up to twice the bytes of its entries, and the next snapshot needs space too.
+/// The log may use one in this many bytes of the available space. A log store takes up to twice the bytes of its
+/// entries, and the next snapshot needs space too.
 const SPACE_SHARE: u64 = 4;
 
-/// A shorter log would be compacted after every large command.
+/// The lowest limit that a small volume can impose. A shorter log would be compacted after every large command.
 const FITTING_BYTES_MIN: u64 = 8 << 20;
 
 const INTERVAL: Duration = Duration::from_secs(1);

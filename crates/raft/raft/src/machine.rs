@@ -1,4 +1,4 @@
-//! An application as the driver's state machine.
+//! Adapts an application to the driver's state machine interface.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub(crate) struct AppMachine<A: App> {
     has_entered_protocol_2: AtomicBool,
 }
 
-/// The parts of a state machine that requests use beside the driver.
+/// The parts of a state machine that requests use directly, without the driver.
 pub(crate) struct MachineHandle<A> {
     /// Weak, so that a handle doesn't keep the directory of a stopped member locked.
     pub(crate) flusher: Weak<Flusher<A>>,
@@ -72,7 +72,8 @@ pub(crate) fn load<A: App>(
     database.position()?.map(|record| AppliedState::of_record(&record)).transpose()
 }
 
-/// The state has all that the entries of `log` up to `passed` hold.
+/// Restores the state from the snapshot file. The old state already has the effects of the entries of `log` up to
+/// `passed`.
 fn restore<A: App>(
     app: &mut A,
     files: &dyn FileStore,
@@ -97,7 +98,7 @@ fn restore<A: App>(
         files.remove(SNAPSHOT)?;
         return Ok(applied);
     }
-    // Only a local snapshot can keep the salvaged blocks that the store hasn't taken.
+    // Only a local snapshot can keep the salvaged blocks that the store hasn't stored.
     let is_needed = external.map(|data| data.store().report()).is_some_and(|it| it.health.is_full || !it.is_recognised);
     match app.local_snapshot().map(|local| schema.write_snapshot(files, &applied, local)) {
         Some(Err(error)) if is_needed => return Err(error),
@@ -331,5 +332,5 @@ fn other_version(error: io::Error) -> io::Error {
 /// Limits the memory for the replies of one [`App::apply_batch`], whose documentation states this number.
 const APPLIED_COMMANDS_MAX: usize = 1_024;
 
-/// What an entry counts beside its body: the cost of its replay at a start.
+/// The bytes that an entry counts for in addition to its body: the cost of replaying it at a start.
 const ENTRY_BYTES: u64 = 1 << 10;

@@ -1,4 +1,4 @@
-//! The task of a member, from its formation to its stop.
+//! The task that runs a member, from bootstrap until it stops.
 
 use core::future::pending;
 use core::ops::RangeInclusive;
@@ -78,7 +78,7 @@ pub(crate) struct Member<A: App> {
 type StartedDriver<A> = (DriverHandle<AppMachine<A>, TransferGate>, Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl<A: App> Member<A> {
-    /// Runs the member. Returns the reason of its stop, once transport, log and application are closed.
+    /// Runs the member. Returns why it stopped, once transport, log and application are closed.
     pub(crate) async fn run(self, opened: OpenedStorage<A>) -> Error {
         let writes = Arc::clone(&self.shared.writes);
         self.tasks.spawn(async move {
@@ -141,7 +141,8 @@ impl<A: App> Member<A> {
             version: Version { app: app_version, protocol: self.protocol },
             schema: &self.shared.schema,
         };
-        // A lone member may have lost its directory after its group grew. Its former peers get the time to say so.
+        // A single node may have lost its directory after its group grew. The delay gives its former peers time to
+        // object.
         let delay = if self.listed.len() == 1 && self.files.blocks() { REDIAL_TIME } else { Duration::ZERO };
         tokio::select! {
             biased;
@@ -308,7 +309,7 @@ impl<A: App> Member<A> {
         Ok(driver)
     }
 
-    /// The receiver resolves when the transport has closed.
+    /// Spawns the member's background tasks. The returned receiver resolves when the transport has closed.
     fn spawn_tasks(&self, running: &Arc<RunningMember<A>>, genesis: Membership) -> (oneshot::Receiver<()>, Arc<Peers>) {
         let tasks = &self.tasks;
         let files = || Arc::clone(&self.files);
@@ -352,7 +353,7 @@ impl<A: App> Member<A> {
         (receiving, Arc::new(Peers::new(Arc::<RunningMember<A>>::clone(running), files(), self.own.boot.0, repairs)))
     }
 
-    /// Writes the marks of the peers whenever they have changed. The result writes them once more.
+    /// Writes the peers' high-water marks whenever they have changed. The returned function writes them once more.
     fn keep_witness(&self, guard: Arc<RollbackGuard>) -> impl Fn(&dyn FileStore) -> io::Result<()> + Send + use<A> {
         let one_at_a_time = Arc::new(Mutex::new(Arc::clone(&guard)));
         let write = move |files: &dyn FileStore| {
@@ -365,7 +366,8 @@ impl<A: App> Member<A> {
         last
     }
 
-    /// Tells the policy of each configuration. A removed member stays for a moment, to hand over and to answer callers.
+    /// Passes each configuration to the identity policy, until this member is removed. A removed member keeps running
+    /// for a moment, to hand over and to respond to callers.
     async fn until_removed(&self, running: &RunningMember<A>, election: Duration) {
         let mut memberships = running.driver.memberships();
         loop {
@@ -380,7 +382,7 @@ impl<A: App> Member<A> {
         }
     }
 
-    /// Takes no further commands, and gives the sent ones a moment to get their replies.
+    /// Accepts no further commands, and gives the commands already sent a moment to get their replies.
     async fn drain(&self, timeout: Duration) {
         self.shared.writes.refuse(&shut_down());
         let deadline = Instant::now() + timeout;
@@ -392,7 +394,8 @@ impl<A: App> Member<A> {
     /// A wiped member that lists only itself bootstraps while its former peers are down. They object on their return.
     ///
     /// The second group objects to the real members in the same way. So once a group has grown, only the member that
-    /// bootstrapped it gives way, only while it lists nobody else, and only to two peers: fewer are no quorum without it.
+    /// bootstrapped it stops, only while it lists nobody else, and only if two peers object: fewer can't form a quorum
+    /// without it.
     async fn bootstrapped_by_mistake(&self, running: &RunningMember<A>, genesis: &Membership) -> NodeId {
         let began_alone = genesis.voters.keys().eq([&self.own.node]);
         let has_grown = || running.membership().next_id() != genesis.next_id();
@@ -461,13 +464,14 @@ pub(crate) const WIRE_VERSIONS: RangeInclusive<u16> = 5..=5;
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Durable and unapplied entries in memory, less than the driver's defaults: glibc's allocator keeps as much for every
-/// thread on which the member has run.
+/// The limit for durable entries, and for unapplied entries, in memory. It is below the driver's defaults, because
+/// glibc's allocator keeps this much for every thread on which the member has run.
 const RECENT_BYTES_MAX: u64 = 4 << 20;
 const APPLY_BYTES_MAX: u64 = 8 << 20;
 
-/// Further reads wait.
+/// The capacity of the queue for read index requests. Further reads wait.
 const READ_REQUESTERS_MAX: usize = 4_096;
 
-/// Further inquiries are dropped, and repeated by their senders.
+/// The capacity of the queue for inquiries from nodes without a group. Further inquiries are dropped, and repeated by
+/// their senders.
 const NEWCOMERS_MAX: usize = 16;

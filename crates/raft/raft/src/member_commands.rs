@@ -1,6 +1,6 @@
 //! Refuses commands that the program of another member can't decode.
 //!
-//! A member asks each process of its peers for its command type, with the inquiry that release 0.7.0 answers too.
+//! A member asks each process of its peers for its command type, with an inquiry to which release 0.7.0 responds too.
 
 use std::sync::Arc;
 
@@ -67,7 +67,8 @@ pub(crate) async fn keep_member_types<A: App>(
     files: Arc<dyn FileStore>,
 ) {
     let types = &schema.members;
-    // `Schema::record` has stored it. A failure is logged, and repeated with the next change or start.
+    // `Schema::record` has already stored this record. A later failure to store it is logged, and retried at the next
+    // change or start.
     let mut stored = types.record();
     loop {
         let _told_or_due = timeout(LOOK_INTERVAL, types.told.notified()).await;

@@ -1,4 +1,5 @@
-//! The messages beside those of consensus. Later releases may only append variants, which earlier ones ignore.
+//! The messages between members, other than consensus messages. Later releases may only append variants, which earlier
+//! ones ignore.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,8 @@ use crate::schema::types::ProgramTypes;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
-    /// The question of a member without a group, or for the types of a member. A late answer has the number of another round.
+    /// Asks about the receiver's group, from a member without one, or asks for a member's types. The round number
+    /// identifies a late response.
     Inquiry {
         round: u64,
     },
@@ -27,7 +29,7 @@ pub(crate) enum Message {
         answer: InquiryResponse,
     },
     Fetch(ChunkRequest),
-    /// The header of a bulk transfer that answers a fetch. A total of zero ends an unknown transfer.
+    /// The header of a bulk transfer that responds to a fetch. A total of zero ends an unknown transfer.
     Chunk {
         fetch: ChunkRequest,
         total: u64,
@@ -82,7 +84,7 @@ pub(crate) enum Message {
     AskBlocks {
         token: u64,
     },
-    /// Accompanies each status of a member with a block store, or answers the question of a process.
+    /// Accompanies each status of a member with a block store, or responds to a peer process's query.
     Blocks {
         status: BlockStatus,
         answers: Option<(BootNonce, u64)>,
@@ -105,13 +107,13 @@ pub(crate) struct BlockStatus {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum InquiryResponse {
-    /// The sender has no group either. It lists nobody if it takes part in no bootstrap.
+    /// The sender has no group either. It lists no members if it takes part in no bootstrap.
     Empty { listed: Vec<NodeId> },
-    /// The asker is a member of the group with this encoded first configuration.
+    /// The requester is a member of the group with this encoded first configuration.
     Member { genesis: Vec<u8> },
-    /// The asker isn't a member, but may become one.
+    /// The requester isn't a member, but may become one.
     Stranger,
-    /// The asker's id can't become a member.
+    /// The requester's id can't become a member.
     IdUsed { next: NodeId },
 }
 
@@ -123,7 +125,7 @@ pub(crate) struct ChunkRequest {
     pub(crate) offset: u64,
 }
 
-/// What a running member regularly tells its peers.
+/// The status that a running member regularly sends to its peers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct StatusMessage {
     pub(crate) applied: LogIndex,
@@ -136,7 +138,7 @@ pub(crate) struct StatusMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TransferFailure {
     pub(crate) receiver: NodeId,
-    /// Tells a new failure from an earlier one with the same text.
+    /// Distinguishes a new failure from an earlier one with the same text.
     pub(crate) number: u64,
     pub(crate) text: String,
 }
@@ -169,12 +171,12 @@ impl Message {
         decoded.ok().map(|(message, body)| (message, VersionAnnouncement::decode(&body)))
     }
 
-    /// Sends the message, or drops it: every question is repeated.
+    /// Sends the message, or drops it: every request is repeated.
     pub(crate) fn send(&self, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode());
     }
 
-    /// As [`send`](Self::send). Inquiries, answers, fetches and statuses need an announcement.
+    /// As [`send`](Self::send). Inquiries, their responses, fetches and statuses need an announcement.
     pub(crate) fn send_with(&self, announcement: &VersionAnnouncement, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode_with(announcement));
     }

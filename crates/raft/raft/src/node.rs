@@ -42,7 +42,7 @@ impl<A: App> RaftNode<A> {
     /// Replicates `command`, and returns its reply once a majority has stored it and this member has applied it.
     ///
     /// The command takes effect at most once, however often the member has to send it. Concurrent commands share log
-    /// entries and syncs, in any order. Dropping the future leaves the outcome open.
+    /// entries and syncs, in any order. Dropping the future leaves the outcome unknown.
     ///
     /// # Errors
     /// After [`ErrorKind::Unknown`] the command may take effect; after any other kind it never does.
@@ -80,7 +80,7 @@ impl<A: App> RaftNode<A> {
         self.write_all(call.map(|call| call.map(|(call, needs)| (EncodedCall { extra_wait, ..call }, needs))))
     }
 
-    /// Reads a state with all commands that any member answered before this call: the read is linearizable.
+    /// Reads a state with all commands that any member acknowledged before this call: the read is linearizable.
     ///
     /// Nothing is written to the log. Commands wait while `read` runs, and so do other tasks on the caller's thread:
     /// use [`read_blocking`](Self::read_blocking) for a database query or a long scan.
@@ -223,7 +223,8 @@ impl<A: App> RaftNode<A> {
         self.stats().leader
     }
 
-    /// Whether this member takes itself for the leader. The answer is no lock: the others may have elected a new leader.
+    /// Whether this member believes that it is the leader. Don't use the result as a lock: the others may have elected
+    /// a new leader.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.stats().state == Role::Leader
@@ -364,7 +365,8 @@ impl<A: App> RaftNode<A> {
         Ok(running)
     }
 
-    /// Never returns after a failure of the application: the stop follows, and has the reason.
+    /// Runs `read` on the state. Never returns after a failure of the application: the member then stops, and the stop
+    /// reports the reason.
     async fn look<T>(&self, running: Arc<RunningMember<A>>, read: impl FnOnce(&A) -> T) -> T {
         if let Some(value) = running.state.read(read).await {
             return value;
@@ -385,7 +387,7 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// What the members must offer for a call's commands.
+/// The requirements that all members must meet before a call's commands are proposed.
 #[derive(Clone, Copy, Default)]
 struct CommandRequirements {
     version: u32,
@@ -423,7 +425,7 @@ fn append_command<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     command: &A::Command,
 ) -> Result<CommandKind, Error> {
-    // The encoding below explains a failure.
+    // An error is ignored here, since the encoding below reports it.
     let size = call.size() + postcard::serialized_size(command).unwrap_or(0);
     if size > COMMAND_BYTES_MAX {
         return Err(match call.splits.len() {

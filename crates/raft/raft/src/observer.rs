@@ -19,7 +19,8 @@ use crate::error::{Error, ErrorKind};
 use crate::external::report::{BlockHealth, StoreReport};
 use crate::health::PeerHealth;
 
-/// What a member reports to the function that you pass to [`RaftNode::observe`](crate::RaftNode::observe).
+/// A measurement that a member reports to the function that you pass to
+/// [`RaftNode::observe`](crate::RaftNode::observe).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Measurement<'a> {
@@ -29,7 +30,7 @@ pub enum Measurement<'a> {
     /// A call on this member has ended.
     #[non_exhaustive]
     Request {
-        /// What the caller asked for.
+        /// The kind of call.
         kind: RequestKind,
         /// How the call ended.
         outcome: RequestOutcome,
@@ -111,7 +112,7 @@ impl StoreStatus {
     }
 }
 
-/// The place for a member's observer.
+/// Holds a member's observer, if it has one.
 #[derive(Default)]
 pub(crate) struct ObserverSlot {
     function: OnceLock<ObserverFn>,
@@ -160,7 +161,7 @@ impl ObserverSlot {
         self.report(Measurement::Status(&status));
     }
 
-    /// Reports the time until the result is dropped.
+    /// Returns a timer that reports the elapsed time when it is dropped.
     pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> MeasurementTimer<'_> {
         MeasurementTimer { observer: self, start: self.now(), measurement }
     }

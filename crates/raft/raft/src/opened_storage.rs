@@ -31,7 +31,7 @@ use crate::storage::identity::{GROUP, Identity};
 use crate::versions::Version;
 use crate::{backup, recovery, versions};
 
-/// How a member may come to have a group of its own.
+/// The builder options that decide how a member gets its group: by bootstrap, restore or forced recovery.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupOrigin {
     /// Whether the member may take part in a bootstrap; `None` if the program doesn't say.
@@ -77,7 +77,7 @@ pub(crate) struct JoinedStorage<A> {
 }
 
 impl<A: App> OpenedStorage<A> {
-    /// An empty storage gets the identity `new`.
+    /// Opens the storage. An empty storage gets the identity `new`.
     pub(crate) fn new(
         mut app: A,
         files: Arc<dyn FileStore>,
@@ -122,7 +122,8 @@ impl<A: App> OpenedStorage<A> {
         let files = self.files.as_ref();
         let has_group = self.identity.genesis.is_some();
         if has_group {
-            // An older program must not get to restore a snapshot. `Versions::open` reports an unreadable file.
+            // An older program must be refused before it restores a snapshot. `Versions::open` reports an unreadable
+            // file.
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
             self.schema.check_stored(files)?;
         }
@@ -145,7 +146,7 @@ impl<A: App> OpenedStorage<A> {
         Ok(())
     }
 
-    /// Does nothing until the storage has a group.
+    /// Attaches the block store to the member. Does nothing until the storage has a group.
     fn attach_store(&mut self) -> Result<(), Error> {
         let (Some(store), Some(genesis)) = (&self.store, &self.identity.genesis) else { return Ok(()) };
         let attached = attach(
@@ -168,7 +169,7 @@ impl<A: App> OpenedStorage<A> {
         let files = self.files.as_ref();
         let invalid = |advice: &str| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
         let was_interrupted = self.has(RESTORING)?;
-        // Before anything can fail, so that a start without the option knows about the restore.
+        // Recorded before anything can fail, so that a later start without the option knows about the restore.
         if (origin.backup.is_some() || was_interrupted) && !self.has(FROM_BACKUP)? {
             files.replace(FROM_BACKUP, &[]).map_err(self.unwritable())?;
         }
@@ -196,7 +197,8 @@ impl<A: App> OpenedStorage<A> {
         Ok(())
     }
 
-    /// The option or the evidence that speaks against a new group with this member, and what to do about it.
+    /// Why this member must not bootstrap a new group, if an option or stored evidence forbids it, and what the
+    /// operator can do.
     fn veto(&self, origin: &GroupOrigin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
         let member = NewMember { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
         if let Some(objection) = self.objection_of_store(&member)? {
@@ -249,7 +251,8 @@ impl<A: App> OpenedStorage<A> {
             let log_state = self.log_state()?;
             recovery::force(lost, &self.identity, &applied, (self.log.as_mut(), log_state), files)?;
         }
-        // Both options name the reporter, so one that stays in a program doesn't lift a later fence of another member.
+        // Both options name the reporter, so an option that stays in a program doesn't lift a later fence of another
+        // member.
         let is_lost = |by: &NodeId| origin.lost.as_ref().is_some_and(|lost| lost.contains(by));
         if let Some(by) = self.fenced_by.take_if(|by| origin.lifts_fence_of == Some(*by) || is_lost(by)) {
             let undone = lifted_fence_file::add(files.read(UNDONE), by).map_err(|error| unreadable(files, error))?;
@@ -295,7 +298,8 @@ impl<A: App> OpenedStorage<A> {
             self.attach_store()?;
         }
         let log_state = self.log_state()?;
-        // `load` has moved the log up to an installed snapshot, so the log ends with all that a recovery would keep.
+        // `load` has moved the log up to an installed snapshot, so the log's last entry is the last one that a recovery
+        // would keep.
         let Position { term, index } = log_state.last.position;
         info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;

@@ -1,8 +1,9 @@
-//! An outbox that drops the commit notices for which nobody waits.
+//! An outbox that drops the commit notices for which no caller waits.
 //!
-//! A leader tells idle followers of each commit with a heartbeat that repeats the last round. Those notices and their
-//! replies are half of the messages of a lone writer, although the next entry or heartbeat has the same news. The block
-//! store delays notices instead, which would here delay the replies that a follower computes for its callers.
+//! A leader notifies idle followers of each commit with a heartbeat that repeats the last round. Those notices and
+//! their replies are half of the messages of a single writer, although the next entry or heartbeat carries the same
+//! commit index. The block store delays notices instead, which would here delay the replies that a follower computes
+//! for its callers.
 
 use std::collections::BTreeMap;
 
@@ -57,5 +58,6 @@ impl Outbox for SparingOutbox {
     }
 }
 
-/// More than the batches of all members that can commit before the requested one.
+/// The commit notices that a follower gets after each request: more than the number of batches, from all members, that
+/// can commit before the requested one.
 const NOTICES_PER_REQUEST: u32 = 64;

@@ -3,9 +3,10 @@
 use crate::error::{Error, ErrorKind};
 
 impl Error {
-    /// This error of one request, as the error of a call whose other requests have made `changes` changes.
+    /// Converts this error of one request into the error of a call whose other requests have made `changes` changes.
     ///
-    /// The kinds that invite a plain repetition become [`ErrorKind::Unknown`]. The others name a cause that the caller must fix.
+    /// The kinds that invite a plain retry become [`ErrorKind::Unknown`]. The others name a cause that the caller must
+    /// fix.
     #[doc(hidden)]
     #[must_use]
     pub fn after_changes(self, changes: usize) -> Self {

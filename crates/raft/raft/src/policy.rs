@@ -1,8 +1,9 @@
-//! The policy that a member gives to its transport.
+//! The identity policy that a member gives to its transport.
 //!
-//! Former peers accept the connection of a wiped member in order to tell it that it has lost its data. Two groups that share an
-//! id refuse each other in the same way, so only a member that bootstrapped alone gives way. Once its group has grown, it does
-//! so only while it lists nobody else, and only to two peers, because fewer can't form a quorum without it.
+//! Former peers accept the connection of a wiped member in order to tell it that it has lost its data. Two groups that
+//! share an id refuse each other in the same way, so only a member that bootstrapped alone stops. Once its group has
+//! grown, it stops only while it lists no other member, and only if two peers object, because fewer can't form a quorum
+//! without it.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,13 +16,14 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Admits peers by the membership, and weighs their refusals of this member.
+/// Admits peers according to the membership, and evaluates their refusals of this member.
 #[derive(Debug)]
 pub(crate) struct MembershipPolicy {
     known: Arc<KnownMembers>,
-    /// The ids whose last process was wiped or removed. It may belong to another group, whose removals don't count.
+    /// The ids whose last process was wiped or removed. Such a process may belong to another group, whose removals
+    /// don't count.
     outsiders: Mutex<BTreeMap<NodeId, IdentityRefusal>>,
-    /// The peers that know this member's id with other data.
+    /// The peers that know this member's id with another incarnation.
     objectors: watch::Sender<BTreeSet<NodeId>>,
 }
 
@@ -30,7 +32,8 @@ impl MembershipPolicy {
         Self { known, outsiders: Mutex::default(), objectors: watch::Sender::default() }
     }
 
-    /// Waits until the number of peers that know this member's id with other data is `enough`, and returns one of them.
+    /// Waits until the number of peers that know this member's id with another incarnation is `enough`, and returns one
+    /// of them.
     pub(crate) async fn objection(&self, enough: impl Fn(usize) -> bool) -> NodeId {
         let mut changes = self.objectors.subscribe();
         loop {
@@ -73,7 +76,8 @@ impl IdentityPolicy for MembershipPolicy {
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let is_heeded = self.known.heeds_removal_by(node, incarnation);
         let mut outsiders = self.outsiders.lock();
-        // The real member is back after a wiped process had its id. It refuses this one, and so never gets to `admit`.
+        // The real member is back after a wiped process had its id. It refuses this member, and so never reaches
+        // `admit`.
         if is_heeded && outsiders.get(&node) == Some(&IdentityRefusal::OtherIncarnation) {
             outsiders.remove(&node);
         }
@@ -81,14 +85,14 @@ impl IdentityPolicy for MembershipPolicy {
     }
 }
 
-/// Lets a process with a member's id and other data connect for a while, so that the greeting can refuse it.
+/// Lets a process with a member's id but another incarnation connect for a while, so that the greeting can refuse it.
 ///
 /// A transport reports a refusal only to the end that dialled, and a wiped member that lists only itself dials nobody.
 /// Later connections are refused at once, since each would displace a connection of the real member.
 #[derive(Debug)]
 pub(crate) struct LatePolicy {
     policy: Arc<MembershipPolicy>,
-    /// By member: the last such process, and its first connection.
+    /// By member: the last process with another incarnation, and the time of its first connection.
     met: Mutex<BTreeMap<NodeId, (Peer, Instant)>>,
 }
 
@@ -124,7 +128,7 @@ impl IdentityPolicy for LatePolicy {
     }
 }
 
-/// Further ids aren't remembered.
+/// The maximum number of ids that are remembered.
 const IDS_MAX: usize = 256;
 
 /// Running members reach a restarted peer within this time.

@@ -1,4 +1,4 @@
-//! Brings batches into the log, here or at the leader, and repeats them until their fate is known.
+//! Proposes batches, locally or by forwarding them to the leader, and retries them until their outcome is known.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::tasks::Tasks;
 use crate::writes::{OutgoingBatch, WriteQueue};
 
-/// Starts one sender for each batch that may be under way, and the reports of the backlog.
+/// Starts one sender task for each batch that may be in flight, and the task that reports the backlog.
 pub(crate) fn spawn_proposers<A: App>(
     tasks: &Tasks,
     running: &Arc<RunningMember<A>>,
@@ -55,7 +55,7 @@ async fn propose_batches<A: App>(
             // The first caller's wake-up runs this task ahead of the other callers, whose commands should share the batch.
             tokio::task::yield_now().await;
         }
-        // A member that was away might get its own batch within a snapshot, and so without the replies.
+        // Catch up first: a member that was down might get its own batch within a snapshot, and so without the replies.
         if roles.lock().borrow().has_changed() || running.transfers.offer.borrow().is_some() {
             let mut present = running.roles.clone();
             present.mark_unchanged();
@@ -87,7 +87,8 @@ async fn propose_batches<A: App>(
     }
 }
 
-/// Measures this member's backlog, and tells the other members while it is busy. Also advances the horizon.
+/// Measures this member's backlog, and reports it to the other members while this member is busy. Also advances the
+/// retention horizon for request ids.
 async fn report_backlog<A: App>(
     running: Arc<RunningMember<A>>,
     writes: Arc<WriteQueue<A::Reply>>,
@@ -109,9 +110,10 @@ async fn report_backlog<A: App>(
     }
 }
 
-/// Returns the reason if no log will ever execute the batch, which isn't repeated within `time_needed`.
+/// Sends a batch, with retries. Returns the reason if the batch will never be executed. The batch isn't retried within
+/// `time_needed`.
 ///
-/// Returns `None` once the batch causes no further work here: it is applied, or it is in doubt and no longer
+/// Returns `None` once the batch causes no further work here: it is applied, or its outcome is unknown and no longer
 /// `is_awaited`, and this member has caught up.
 pub(crate) async fn send_until_refused<A: App>(
     running: &RunningMember<A>,
@@ -155,7 +157,8 @@ pub(crate) async fn send_until_refused<A: App>(
     }
 }
 
-/// Proposes another member's batch. That member computes the replies, so the answer doesn't wait for this one's `apply`.
+/// Proposes another member's batch. That member computes the replies, so the response doesn't wait for this member's
+/// `apply`.
 pub(crate) async fn propose_forwarded<A: App>(running: &RunningMember<A>, term: Term, body: Bytes) -> ForwardResult {
     result_of(running.driver.commit_in(term, body).await)
 }
@@ -174,7 +177,7 @@ struct BackOff(Duration);
 impl BackOff {
     async fn wait<A: App>(&mut self, running: &RunningMember<A>, refusal: Option<NotProposed>) {
         let longest = if refusal == Some(NotProposed::Overloaded) { BACK_OFF_MAX } else { RETRY_PAUSE };
-        // A command that waits must get several attempts.
+        // Cap the pause, so that a waiting command gets several attempts before its timeout.
         self.0 = (2 * self.0).min(longest).min(running.request_timeout / 4).max(RETRY_PAUSE);
         let mut roles = running.roles.clone();
         roles.mark_unchanged();
@@ -187,5 +190,5 @@ impl BackOff {
 
 const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
-/// The time after which a forward counts as lost. It doubles with each loss, so that repetitions don't fill a slow link.
+/// The time after which a forward counts as lost. It doubles with each loss, so that retries don't fill a slow link.
 const FIRST_RESEND_AFTER: Duration = Duration::from_secs(1);

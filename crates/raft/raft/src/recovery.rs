@@ -3,9 +3,9 @@
 //! It appends one configuration entry before the transport opens. The caller must name all other members, so that two survivors
 //! with the same flags can't become two groups.
 //!
-//! The survivor refuses the dials of removed members, which fences them (`removal_fence.rs` in `blockraft-peers`). They keep
-//! their data, because the recovery may be a mistake. Only refusals of a member's own dials count, and a starting member dials no
-//! removed member, so a recovered copy at another address meets nobody.
+//! The survivor refuses the dials of removed members, which fences them (`removal_fence.rs` in `blockraft-peers`). They
+//! keep their data, because the recovery may be a mistake. Only refusals of a member's own dials count, and a starting
+//! member dials no removed member, so a recovered copy at another address reaches none of them.
 //!
 //! A custom transport doesn't say which end dialled. So a member that was dialling a removed one first hangs up and stops
 //! dialling, and reports the removal on the next connection (`guarded.rs` in `blockraft-peers`).

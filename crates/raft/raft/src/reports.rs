@@ -1,4 +1,5 @@
-//! Sends this member's [`StatusMessage`] to its peers twice a second, and derives their health from theirs.
+//! Sends this member's [`StatusMessage`] to its peers twice a second, and derives their health from their status
+//! messages.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -157,7 +158,8 @@ impl<A: App> RunningMember<A> {
     async fn keep_reporting(&self) -> Infallible {
         let mut outages = Outages::default();
         loop {
-            // Not only to members: a new member may not know the current membership yet.
+            // The status is sent to all peers, not only to members: a new member may not know the current membership
+            // yet.
             let status = Message::Status(self.own_status());
             let announcement = self.announcement();
             let blocks = if self.store.is_some() { self.store_messages(None) } else { Vec::new() };
@@ -170,7 +172,7 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// Also brings the table in line with the membership.
+    /// Builds this member's status message. Also brings the health table in line with the membership.
     fn own_status(&self) -> StatusMessage {
         let membership = self.membership();
         let applied = self.driver.applied_index();
@@ -190,8 +192,10 @@ impl<A: App> RunningMember<A> {
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A transport may take much longer to close the connection of a dead or frozen process.
+/// A peer that is silent for this long counts as disconnected. A transport may take much longer to close the connection
+/// of a dead or frozen process.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// A failed transfer is never repeated if another leader takes over.
+/// A transfer failure is reported for at most this long, since a failed transfer is never retried if another leader
+/// takes over.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

@@ -34,7 +34,7 @@ pub(crate) struct RunningMember<A: App> {
     pub(crate) state: Arc<AppState<A>>,
     pub(crate) transfers: Arc<TransferState>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexRequester>,
-    /// The senders of inquiries, which have no group yet, with versions that they have at least.
+    /// The nodes without a group that send inquiries, each with the lowest versions that it can have.
     pub(crate) newcomers: broadcast::Sender<(Peer, Version)>,
     pub(crate) machine: MachineHandle<A>,
     pub(crate) health: Health,
@@ -73,7 +73,7 @@ impl<A: App> RunningMember<A> {
         let mut status = self.driver.watch_status();
         tokio::select! {
             biased;
-            // Usually first, because the status is published only once per tick.
+            // This branch usually completes first, because the status is published only once per tick.
             Ok(_) = self.driver.wait_applied(index) => {}
             _ = status.wait_for(|status| index <= status.commit_index()) => {}
         }
@@ -91,7 +91,7 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// Writes a snapshot, or syncs the database. `None` if the database has put that off. Blocks.
+    /// Writes a snapshot, or syncs the database. `None` if the database has deferred the sync. This call blocks.
     pub(crate) fn save(&self, flusher: &Flusher<A>) -> io::Result<Option<Anchor>> {
         let stop = |error: &io::Error| {
             self.driver.fail_member(Arc::new(ErrorKind::Failed.because("syncing the database", error)));
@@ -159,7 +159,8 @@ impl<A: App> RunningMember<A> {
         node == self.driver.node() || self.peers().iter().any(|peer| peer.id == node && peer.connected)
     }
 
-    /// A wiped member is still in the configuration, so no change has asked it.
+    /// Waits until `node` is connected. A wiped member is still in the configuration, so no membership change has
+    /// contacted it.
     async fn until_connected(&self, node: NodeId, address: &PeerAddress) -> Result<(), Error> {
         let response = async {
             while !self.is_connected(node) {
@@ -184,7 +185,8 @@ impl<A: App> RunningMember<A> {
         self.requests.change_members(change, self.request_timeout).await.map(drop)
     }
 
-    /// The incarnation of a member, or of a node without a group. A member of another group would lose its data.
+    /// The incarnation of a member, or of a node without a group. A member of another group isn't accepted, since it
+    /// would lose its data.
     async fn incarnation_of(&self, node: NodeId, address: &PeerAddress) -> Result<Incarnation, Error> {
         let membership = self.membership();
         match membership.incarnation(node) {
@@ -195,7 +197,7 @@ impl<A: App> RunningMember<A> {
             None => {}
         }
         let mut newcomers = self.newcomers.subscribe();
-        // No configuration would bring back an address from the list of members.
+        // Remember the earlier address, since no configuration would restore one that came from the member list.
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
         // The group version may be just about to rise.
@@ -253,7 +255,8 @@ pub(crate) fn change_error(error: MembersError) -> Error {
     kind.saying(error)
 }
 
-/// A newcomer is refused only after so many messages, because those with its version may be lost.
+/// A newcomer is refused only after this many messages without a version, because the messages with its version may be
+/// lost.
 const OLD_INQUIRIES_MAX: u32 = 20;
 
 /// The time before a refused request is repeated.

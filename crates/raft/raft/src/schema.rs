@@ -99,7 +99,7 @@ impl Schema {
         self.check(types, &format!("member {peer}"))
     }
 
-    /// Takes the types of a member of this member's group.
+    /// Records the types of a member of this member's group.
     pub(crate) fn take_member_types(&self, process: Peer, types: ProgramTypes) {
         self.members.hear(process, types.command.shape);
     }
@@ -149,7 +149,8 @@ impl Schema {
         let types = self.types();
         self.members.start(types.command.shape.clone());
         let members = self.members.record();
-        // First, because the old record of the types is all that tells of the members' program until then.
+        // Store the members' types first: until then, the old record of this member's types is the only evidence of
+        // their program.
         let has_members = load(files, MEMBER_TYPES) == members || store_members(files, members.as_ref()).is_ok();
         if has_members && load(files, TYPES).as_ref() != Some(&types) {
             store(files, TYPES, &types).unwrap_or_else(|error| not_kept(&error));
@@ -165,13 +166,13 @@ fn refused(source: &str, change: &TypeChange) -> Error {
     ErrorKind::Unsupported.saying(format_args!("this program doesn't match the data of {source}: {change}"))
 }
 
-/// Reads a record. The data itself may be intact, so a damaged record only costs its check.
+/// Reads a record. The data itself may be intact, so a damaged record only disables the type check.
 fn load<T: DeserializeOwned>(files: &dyn FileStore, name: &str) -> Option<T> {
     let read = checked_file::verify(files, name).and_then(|()| Ok(checked_file::open(files, name)?.0));
     if_found(read).inspect_err(not_kept).ok().flatten()
 }
 
-/// The format byte of the file is the version of the record.
+/// Writes a record. The file's format byte is the version of the record.
 fn store(files: &dyn FileStore, name: &str, record: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     checked_file::write(files, name, record, Snapshot::of_bytes(|_| Ok(()))).map(drop)
 }

@@ -1,4 +1,4 @@
-//! What the handles of a member share with its task.
+//! The state that a member's handles share with its task.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -65,7 +65,8 @@ impl<A: App> MemberShared<A> {
         running.requests.removal_fence().superseded_by()
     }
 
-    /// Names the fence, a stuck state machine or a full log, instead of the majority, as the cause of a timeout.
+    /// Improves a timeout error: names the fence, a stuck state machine or a full log as its cause, instead of a
+    /// missing majority.
     pub(crate) fn explain(&self, error: Error) -> Error {
         if let (Some(by), ErrorKind::Unavailable | ErrorKind::Unknown) = (self.superseded_by(), error.kind()) {
             return superseded(error.kind(), by);
@@ -137,7 +138,7 @@ impl<A: App> MemberShared<A> {
         status
     }
 
-    /// Waits for the end of the start.
+    /// Waits until the member has started.
     pub(crate) async fn running(&self) -> Result<Arc<RunningMember<A>>, Error> {
         self.wait_for(|phase| match phase {
             MemberPhase::Starting => None,
@@ -162,7 +163,7 @@ impl<A: App> MemberShared<A> {
     }
 }
 
-/// Publishes the reason of the stop when dropped, and so also after a panic or the end of the runtime.
+/// Publishes why the member stopped when dropped, and so also after a panic or the end of the runtime.
 pub(crate) struct StopNotice<A: App> {
     pub(crate) shared: Arc<MemberShared<A>>,
     pub(crate) reason: Error,

@@ -22,8 +22,8 @@ type WriteFn = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
 impl Snapshot {
     /// A snapshot of items, such as the pairs of a cloned map, for [`SnapshotReader::items`].
     ///
-    /// One item is encoded at a time, and decoded on trial: the log must not be dropped for a snapshot that can't be
-    /// read. A small state can be a single item.
+    /// One item is encoded at a time, and test-decoded: the log must not be dropped for a snapshot that can't be read.
+    /// A small state can be a single item.
     #[must_use]
     pub fn of_items(items: impl IntoIterator<Item: Serialize + DeserializeOwned> + Send + 'static) -> Self {
         Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_noted(out, &item)))
@@ -151,7 +151,8 @@ pub(crate) fn append_encoded<T: Serialize>(value: &T, mut bytes: Vec<u8>) -> io:
     }
 }
 
-/// Decodes all of `bytes`. A rest would be a field that this version of the type ignores.
+/// Decodes all of `bytes`. Remaining bytes are an error, since they would be a field that this version of the type
+/// ignores.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     postcard::from_bytes_exact(bytes).map_err(|error| {
         // postcard's own messages are only the names of its variants.

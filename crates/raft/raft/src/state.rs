@@ -18,12 +18,13 @@ use crate::external::store::ExternalStore;
 use crate::snapshot::Snapshot;
 
 pub(crate) struct AppState<A> {
-    /// `None` before the start, after the end, and after a change that failed halfway.
+    /// `None` before the start, after the stop, and after a change that failed halfway.
     replica: RwLock<Option<Box<AppReplica<A>>>>,
     /// With an apply thread, readers await `changed`, so that no thread of the runtime blocks during a long change.
     has_apply_thread: bool,
     changed: Notify,
-    /// Each reader that a change has held up keeps a sender until it has read.
+    /// Lets a change wait for the readers that the previous change blocked: each of them keeps a sender until it has
+    /// read.
     held_up: Mutex<Option<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
     busy_since: Mutex<Option<Instant>>,
     /// Set while a change waits for the lock.
@@ -89,7 +90,7 @@ impl<A: App> AppState<A> {
         self.store.as_ref().is_none_or(|store| store.is_readable())
     }
 
-    /// Makes [`wait_for`](Self::wait_for) look again, although no command has changed the state.
+    /// Makes [`wait_for`](Self::wait_for) check again, although no command has changed the state.
     pub(crate) fn wake_waiters(&self) {
         self.changed.notify_waiters();
     }
@@ -105,7 +106,7 @@ impl<A: App> AppState<A> {
         }
     }
 
-    /// Changes the state. After an error or a panic, nobody sees the state again.
+    /// Changes the state. After an error or a panic, the state is never accessed again.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut AppReplica<A>) -> io::Result<T>) -> io::Result<T> {
         if self.has_apply_thread {
             self.mark_busy();
@@ -178,6 +179,6 @@ fn gone() -> io::Error {
     io::Error::other("the state machine has stopped")
 }
 
-/// How long a change waits for the readers that the last change held up. A fair lock would wait for ever for a future
+/// How long a change waits for the readers that the last change blocked. A fair lock would wait for ever for a future
 /// that nobody polls.
 const READER_TIME_MAX: Duration = Duration::from_millis(10);

@@ -1,7 +1,8 @@
 //! Runs many futures as one.
 //!
-//! The parts of a member thus end together, and pass work to each other without waking another thread. Woken futures are
-//! polled in the order of their start. A simulation depends on that order, because tokio's `watch` wakes in random order.
+//! The parts of a member thus stop together, and pass work to each other without waking another thread. Woken futures
+//! are polled in the order of their start. A simulation depends on that order, because tokio's `watch` wakes in random
+//! order.
 
 use core::fmt;
 use core::future::poll_fn;
@@ -22,7 +23,7 @@ struct RunQueue {
     woken: Vec<u64>,
     spawned: Vec<(u64, Task)>,
     newest: u64,
-    /// The waker of the whole, while nothing is polled.
+    /// The waker of the combined future, while none of its futures is being polled.
     idle: Option<Waker>,
 }
 
@@ -114,5 +115,5 @@ impl Wake for TaskWaker {
 
 const MAIN: u64 = 0;
 
-/// After so many rounds, the runtime's other tasks get their turn.
+/// After this many polling rounds, the combined future yields to the runtime's other tasks.
 const ROUNDS_PER_POLL: usize = 16;

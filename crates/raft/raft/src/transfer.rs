@@ -1,4 +1,4 @@
-//! Snapshots between members.
+//! Snapshot transfers between members.
 //!
 //! A member that lacks compacted entries asks the leader for one chunk after the other. Both ends keep the snapshot in a
 //! file. The leader keeps all later entries until the member has caught up, so a long transfer is never in vain.

@@ -1,7 +1,8 @@
 //! Raises the group's versions during a rolling upgrade, and refuses commands that need a higher one.
 //!
-//! A member raises the version when the connected processes of all members report a higher one, after a read index has confirmed
-//! its membership. An older program that is added at that moment stops with `Unsupported` as soon as it hears of the version.
+//! A member raises the version when the connected processes of all members report a higher one, after a read index has
+//! confirmed its membership. An older program that is added at that moment stops with `Unsupported` as soon as it
+//! learns of the version.
 
 use core::time::Duration;
 
@@ -58,7 +59,7 @@ impl<A: App> RunningMember<A> {
         Ok(())
     }
 
-    /// Returns if this program is too old for the group.
+    /// Keeps the group version up to date. Returns only if this program is too old for the group.
     pub(crate) async fn keep_group_version(&self) -> Error {
         let versions = &self.health.versions;
         let mut retry_at = None;
@@ -117,7 +118,8 @@ impl<A: App> RunningMember<A> {
     }
 }
 
-/// A member that is down may come back with an older program, so its last report doesn't count.
+/// The application version that `peer` runs now. A member that is down may come back with an older program, so its last
+/// report doesn't count.
 fn running_version(peer: &PeerHealth) -> Option<u32> {
     peer.app_version.filter(|_| peer.connected)
 }
@@ -133,5 +135,5 @@ fn obstacle(peer: &PeerHealth) -> String {
 /// How long a command waits for the first statuses of members that have just started.
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(2);
 
-/// The removal of a member may raise the version without any status.
+/// How often the versions are checked, since a member's removal may raise the version without any status message.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,7 +1,7 @@
 //! The group's versions: the highest application and protocol versions that all members have run at the same time.
 //!
-//! They begin at those of the founders, and only rise, so members can spread them as a maximum, without a log entry. Each
-//! member stores them, so that commands never again depend on all members being up.
+//! They begin at the versions of the initial members, and only rise, so members can spread them as a maximum, without a
+//! log entry. Each member stores them, so that commands never again depend on all members being up.
 
 use core::sync::atomic::{AtomicU32, Ordering};
 use core::time::Duration;
@@ -29,7 +29,7 @@ pub(crate) struct Versions {
     files: Weak<dyn FileStore>,
 }
 
-/// The versions of a program or of a group. Each rises by itself.
+/// The versions of a program or of a group. Each rises independently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Version {
     pub(crate) app: u32,
@@ -37,7 +37,7 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// All that is certain of a member which hasn't announced its versions.
+    /// The lowest versions, which are assumed for a member that hasn't announced its own.
     pub(crate) const FIRST: Self = Self { app: 0, protocol: 1 };
 
     pub(crate) fn lowest(self, other: Self) -> Self {
@@ -68,7 +68,7 @@ impl Version {
 
 impl Versions {
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
-        // The peers know the versions too, so a damaged file needn't cost the member.
+        // The peers know the versions too, so a damaged file needn't stop the member.
         let app = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
         let identity = with_files(files, Identity::load).await.inspect_err(not_kept);
         let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
@@ -113,7 +113,7 @@ impl Versions {
         self.own.require(group).map(|()| group)
     }
 
-    /// Whether the group is known to have left a program of `protocol` behind.
+    /// Whether the group's protocol version is known to be higher than `protocol`.
     pub(crate) fn has_passed(&self, protocol: u32) -> bool {
         self.heard.get().protocol > protocol
     }
@@ -168,7 +168,7 @@ pub(crate) fn load(files: &dyn FileStore) -> io::Result<u32> {
     Ok(checked_file::open(files, NAME)?.0)
 }
 
-/// Also replaces the version that an abandoned bootstrap has left.
+/// Stores the group's application version. This also replaces the version that an abandoned bootstrap has left.
 pub(crate) fn store(files: &dyn FileStore, group: u32) -> io::Result<()> {
     if group == 0 {
         return files.remove(NAME);

@@ -79,7 +79,8 @@ impl<A: App> RunningMember<A> {
             }
             let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
             self.until_complete(&RequiredMembers { promoted: &wanted - &voters, voters: remaining }).await?;
-            // Only this goal fails if another change comes first, which the check doesn't cover.
+            // Use an exact voter set: only that goal fails if another change comes first, which the completeness check
+            // wouldn't cover.
             let now = self.membership();
             let is_exact = matches!(goal, VoterGoal::Exactly(_));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
@@ -128,7 +129,7 @@ impl<A: App> RunningMember<A> {
         })
     }
 
-    /// The work of responding to a peer's request; `None` if too many are open.
+    /// The work of responding to a peer's request; `None` if too many requests are pending.
     pub(crate) fn serve_voters(
         &self,
         peer: NodeId,

@@ -1,13 +1,13 @@
 //! The commands of this member's callers, from their arrival to their replies.
 //!
-//! The member learns the fate of its batches from its own state machine. A batch that a higher number has overtaken is
-//! never executed, so its commands return to the queue.
+//! The member learns the outcome of its batches from its own state machine. A batch that was overtaken by one with a
+//! higher sequence number is never executed, so its commands return to the queue.
 //!
 //! So do the commands of a batch whose number was used before a restart, which the boot nonce reveals. If a received snapshot
 //! covers the number, the outcome is `Unknown`, because snapshots contain no replies. Replies are computed locally, so they
 //! need no encoding or size limit, but a caller on a follower waits until that follower has applied the entry.
 //!
-//! A batch keeps its place after its callers are gone, since its work remains. Commands that can't be answered in time
+//! A batch keeps its slot after its callers are gone, since its work remains. Commands that can't get a reply in time
 //! are refused while they are still in the queue, where a refusal is safe to retry.
 
 use core::time::Duration;
@@ -37,7 +37,7 @@ pub(crate) struct WriteQueue<R> {
 }
 
 struct WriteQueueState<R> {
-    /// Commands that no log can execute yet.
+    /// Commands that aren't in any log, and so can't be executed yet.
     queue: VecDeque<QueuedCommand<R>>,
     queued: WriteLoad,
     /// Set when overload has made a command wait too long, until the queue is empty. Calls that find more commands in
@@ -47,7 +47,7 @@ struct WriteQueueState<R> {
     is_saturated: bool,
     /// Batches that may be in a log.
     open: BTreeMap<Sequence, OpenBatch<R>>,
-    /// The highest number that this process has given out or seen executed.
+    /// The highest sequence number that this process has given out or seen executed.
     newest: Sequence,
     closed: Option<Error>,
     admission: Admission,
@@ -76,9 +76,9 @@ struct OpenBatch<R> {
 struct QueuedCommand<R> {
     call: EncodedCall,
     deadline: Instant,
-    /// The commands that were in the queue at its arrival.
+    /// The number of commands that were in the queue when this call arrived.
     behind: usize,
-    /// `None` once answered. Dropping the sender reports an unknown outcome.
+    /// `None` once the response was sent. Dropping the sender reports an unknown outcome.
     caller: Option<oneshot::Sender<Result<CallReplies<R>, Error>>>,
 }
 
@@ -92,7 +92,7 @@ pub(crate) struct OutgoingBatch {
     pub(crate) commands: usize,
     /// How long the replies may take at the present load.
     pub(crate) time_needed: Duration,
-    /// Resolves when the batch has given up its place.
+    /// Resolves when the batch has released its slot.
     pub(crate) settled: oneshot::Receiver<()>,
 }
 
@@ -114,7 +114,7 @@ impl<R> WriteQueue<R> {
         Self { own, commands: Mutex::new(commands), arrived: Notify::new(), capacity_freed: Notify::new() }
     }
 
-    /// Queues a command once there is room, and waits for its reply.
+    /// Queues a command once the queue has capacity, and waits for its reply.
     pub(crate) async fn write(&self, call: EncodedCall, deadline: Instant) -> Result<CallReplies<R>, Error> {
         let (caller, reply) = oneshot::channel();
         let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
@@ -202,7 +202,7 @@ impl<R> WriteQueue<R> {
         Some(outgoing)
     }
 
-    /// Answers the queued calls that add blocks. A store may have become full while they waited.
+    /// Refuses the queued calls that add blocks. A store may have become full while they waited.
     pub(crate) fn refuse_puts(&self, error: &Error) {
         let all = &mut *self.commands.lock();
         all.queue.retain_mut(|command| {
@@ -215,7 +215,7 @@ impl<R> WriteQueue<R> {
         self.capacity_freed.notify_waiters();
     }
 
-    /// Returns the commands of a batch to the queue. No log may ever execute the batch.
+    /// Returns the commands of a batch to the queue. It must be certain that the batch will never be executed.
     pub(crate) fn withdraw(&self, sequence: Sequence) {
         let mut commands = self.commands.lock();
         for command in commands.open.remove(&sequence).into_iter().flat_map(|open| open.commands).rev() {
@@ -243,12 +243,12 @@ impl<R> WriteQueue<R> {
         self.commands.lock().open.get(&sequence).is_some_and(OpenBatch::is_awaited)
     }
 
-    /// Frees the place of a batch whose fate this member won't learn.
+    /// Frees the slot of a batch whose outcome this member won't learn.
     pub(crate) fn forget(&self, sequence: Sequence) {
         self.commands.lock().open.remove(&sequence);
     }
 
-    /// Passes the originals of a batch that is about to be executed to `take`, with their places in the batch.
+    /// Passes the original commands of a batch that is about to be executed to `take`, with their indexes in the batch.
     pub(crate) fn take_originals(&self, batch: BatchId, mut take: impl FnMut(usize, OriginalCommand)) {
         let mut all = self.commands.lock();
         let mut first = 0;
@@ -259,7 +259,7 @@ impl<R> WriteQueue<R> {
         }
     }
 
-    /// Takes the replies to an executed batch of this member, which an earlier process may have sent.
+    /// Delivers the replies to an executed batch of this member, which an earlier process may have sent.
     pub(crate) fn executed(&self, batch: BatchId, replies: Vec<R>, now: Instant) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(batch.sequence);
@@ -310,14 +310,15 @@ impl<R> WriteQueue<R> {
         self.commands.lock().admission.backlog()
     }
 
-    /// A snapshot has replaced the state, and doesn't tell which of the batches up to `executed` it contains.
+    /// Called when a snapshot has replaced the state. The snapshot doesn't show which of the batches up to `executed`
+    /// it contains.
     pub(crate) fn skipped(&self, executed: Sequence) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(executed);
         commands.open.retain(|sequence, _| executed < *sequence);
     }
 
-    /// Answers the callers whose time is over.
+    /// Fails the calls whose deadline has passed.
     pub(crate) fn expire(&self, now: Instant) {
         let mut commands = self.commands.lock();
         let is_late = |command: &&mut QueuedCommand<R>| now >= command.deadline;
@@ -339,7 +340,7 @@ impl<R> WriteQueue<R> {
         self.commands.lock().closed.is_some()
     }
 
-    /// Answers the callers of queued and of future commands.
+    /// Fails all queued and future commands with `error`.
     pub(crate) fn refuse(&self, error: &Error) {
         let mut commands = self.commands.lock();
         commands.closed = Some(error.clone());
@@ -358,7 +359,7 @@ impl<R> WriteQueue<R> {
         open.into_values().flat_map(|open| open.commands).for_each(|mut command| command.respond(Err(removed())));
     }
 
-    /// Answers all present and future callers.
+    /// Responds with an error to all current and future callers.
     pub(crate) fn close(&self, error: &Error) {
         self.refuse(error);
         self.commands.lock().open.clear();
@@ -389,13 +390,13 @@ impl<R> WriteQueueState<R> {
             let under_way = batch.of(kind) + self.open.values().map(|open| open.kinds.of(kind)).sum::<usize>();
             self.kind_costs.admits(kind, under_way, next.count(), time)
         };
-        // A caller that is gone has nothing to wait for.
+        // A call whose caller is gone needn't wait for admission.
         !next.is_awaited() || next.call.kinds().all(admits)
     }
 
     fn is_queue_too_long(&mut self) -> bool {
         if self.queued_max.is_some_and(|queued_max| self.queued.commands > queued_max) {
-            // Commands that are too late already must not keep out one that isn't.
+            // Refuse commands that are already too late, so that they don't keep out a command that isn't.
             let now = Instant::now();
             let window = self.window(now);
             self.refuse_late(&window, self.admission.time_needed(&window, now), now);
@@ -413,7 +414,8 @@ impl<R> WriteQueueState<R> {
             if late.is_awaited() {
                 late.respond(Err(self.too_late(now)));
                 if self.is_overloaded(now) {
-                    // Half of the queue that it found leaves a margin. Two batches fill the next, even if some are late.
+                    // Limit the queue to half of the length that the late command found, which leaves a margin. But
+                    // allow at least two batches of commands, which fill the next batch even if some are late.
                     let queued_max = self.queued_max.unwrap_or(usize::MAX).min(late.behind / 2);
                     self.queued_max = Some(queued_max.max(2 * window.batch));
                 }
@@ -471,7 +473,7 @@ impl<R> QueuedCommand<R> {
         self.call.splits.len() + 1
     }
 
-    /// About the memory that the command takes.
+    /// The approximate memory that the command takes.
     const fn size(&self) -> usize {
         self.call.size() + 128
     }
@@ -487,7 +489,7 @@ impl<R> QueuedCommand<R> {
     }
 }
 
-/// Further callers wait.
+/// The size limit of the write queue. Further callers wait.
 const QUEUED_BYTES_MAX: usize = 16 << 20;
 
 const LOG_FULL: &str = "the leader accepts no commands, because its log or that of a voter that it needs is full: look \

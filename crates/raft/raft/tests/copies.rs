@@ -54,7 +54,7 @@ impl App for Length {
 
 const BYTES: usize = 1 << 20;
 
-/// The encoding, and the decoding on trial.
+/// The encoding, and the test decoding.
 const ENCODING: u64 = 2;
 
 /// On each of two links, the splitting into parts and their reassembly.

@@ -10,7 +10,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 5, built on `blockraft-raft`. Make it a dev-dependency, since it enables tokio's feature `test-util`.
+//! Make this crate a dev-dependency, since it enables tokio's feature `test-util`.
 //!
 //! # Example
 //!

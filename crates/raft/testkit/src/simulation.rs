@@ -37,7 +37,7 @@ use crate::simulation::report::Report;
 /// one member's application is slow, hangs or fails. Log entries of running members become unreadable.
 /// Meanwhile voters and learners are added, removed, wiped and replaced, and leadership is transferred.
 ///
-/// # Laws
+/// # Invariants
 ///
 /// - After each batch and each restore, a member's state equals that of a copy that has only applied commands, in
 ///   batches of one. So the outcome of [`App::apply_batch`] doesn't depend on where batches end.
@@ -69,7 +69,7 @@ pub struct Simulation {
 impl Simulation {
     /// `new_app` makes an empty application that shares nothing with the others, and `command` draws a command.
     ///
-    /// A seed has some hundred commands. Draw keys from a small set, so that commands meet.
+    /// A seed has a few hundred commands. Draw keys from a small set, so that commands affect the same keys.
     pub fn new<A: App<Reply: PartialEq + Debug> + PartialEq + Debug>(
         new_app: impl Fn() -> A + Send + Sync + 'static,
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
@@ -105,7 +105,7 @@ impl Simulation {
 
     /// As [`with_state`](Self::with_state), but also restarts an application that has a database.
     ///
-    /// `new_storage` creates an empty place for one database, such as a temporary directory, and `open` starts the
+    /// `new_storage` creates an empty location for one database, such as a temporary directory, and `open` starts the
     /// application there. To restart it, the simulation drops it, perhaps in the middle of a transaction, and calls
     /// `open` again. The database may then have lost the commits since the last `sync`, but never a part of one.
     #[doc(alias = "reopen", alias = "restart")]
@@ -134,7 +134,7 @@ impl Simulation {
     /// Runs one seed after the other.
     ///
     /// # Errors
-    /// The first broken law.
+    /// The first violated invariant.
     ///
     /// # Panics
     /// Without seeds, and within a tokio runtime.

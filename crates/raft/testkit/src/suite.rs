@@ -12,11 +12,12 @@ use blockraft_transport::suite::Fixture;
 use crate::addresses::placeholder;
 use crate::suite::cluster::{Cluster, TEST_TIMEOUT, until};
 
-/// Makes tests that run whole `RaftNode`s over a transport, in real time.
+/// Makes tests that run complete `RaftNode`s over a transport, in real time.
 ///
-/// The expression makes a [`Fixture`], as for `transport_suite!`. It is evaluated once per test, within a tokio runtime.
-/// The tests cover formation, a leader that is cut off in one or both directions, a restart at a new address, the largest
-/// command, and a snapshot for a new member. Links are cut above the transport, whose connections stay open.
+/// The expression makes a [`Fixture`], as for `transport_suite!`. It is evaluated once per test, within a tokio
+/// runtime. The tests cover bootstrap, a leader that is cut off in one or both directions, a restart at a new address,
+/// the largest command, and a snapshot for a new member. Links are cut above the transport, whose connections stay
+/// open.
 ///
 /// ```
 /// # use std::{sync::Arc, time::Duration};

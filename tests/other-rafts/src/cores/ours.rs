@@ -192,5 +192,5 @@ impl Member {
     }
 }
 
-/// Turns within which a member is elected if no other member hears the clock.
+/// Rounds within which a member is elected if no other member gets clock ticks.
 const ELECTION_ROUNDS_MAX: u32 = 1_000;

@@ -189,5 +189,5 @@ impl Storage for Log {
     }
 }
 
-/// Turns within which a campaigning member is elected.
+/// Rounds within which a campaigning member is elected.
 const ELECTION_ROUNDS_MAX: u32 = 100;

@@ -25,7 +25,7 @@ use openraft::{
 
 use crate::drivers::{APPEND_ENTRIES_MAX, ELECTION, Group, LOG_ENTRIES_MAX, Tally};
 
-/// The defaults of openraft, with the cheapest ways to answer.
+/// The defaults of openraft, with the cheapest ways to respond.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Types;
 
@@ -91,7 +91,7 @@ impl Group for Theirs {
         let [first, ..] = nodes.get_or_init(|| started);
         first.initialize(BTreeSet::from([0, 1, 2])).await?;
         first.wait(Some(ELECTION)).current_leader(0, "the first node campaigns").await?;
-        // A new leader refuses writes until a quorum has answered. Index 1 is its first entry.
+        // A new leader refuses writes until a quorum has responded. Index 1 is its first entry.
         first.wait(Some(ELECTION)).applied_index_at_least(Some(1), "the leader's first entry is committed").await?;
         Ok(Self { nodes })
     }

@@ -8,7 +8,7 @@ use super::openraft::Theirs;
 use super::ours::Ours;
 use super::{Group, Tally, measure};
 
-/// Answers command 4 without a proposal.
+/// Acknowledges command 4 without a proposal.
 #[derive(Clone)]
 struct Forgetful<G>(G);
 

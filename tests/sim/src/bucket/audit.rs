@@ -1,4 +1,4 @@
-//! The laws that compare the committed records with the objects in the bucket.
+//! The invariants that compare the committed records with the objects in the bucket.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ pub(crate) struct Audit<'a> {
 }
 
 impl Audit<'_> {
-    /// Every block in a pack is at its place.
+    /// Every block in a pack is at its recorded location.
     pub(crate) fn check_locations(&self) -> Verdict {
         for pack in packs(self.rows).iter().filter(|pack| pack.live.blocks > 0) {
             let key = pack_key(pack);
@@ -166,13 +166,13 @@ impl Audit<'_> {
     }
 }
 
-/// The pages with the rows and the records of a dump. A world has less than a page of records.
+/// The pages with the rows and the records of a dump. A run has less than a page of records.
 pub(crate) fn content(mut pages: Vec<DumpPage>) -> Vec<DumpPage> {
     let records = pages.pop();
     pages.into_iter().filter(|page| !page.rows().is_empty()).chain(records).collect()
 }
 
-/// The records of all packs. A world has less than a page.
+/// The records of all packs. A run has less than a page.
 pub(crate) fn packs(rows: &TieringCatalog) -> Vec<PackRecord> {
     rows.packs(CommandPosition::ZERO, usize::MAX).unwrap_or_default()
 }

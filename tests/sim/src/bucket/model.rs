@@ -26,7 +26,7 @@ pub(crate) struct BucketModel {
     pub(crate) tier: Option<BucketTier>,
     /// The outcomes of the entries with commands for the bucket.
     outcomes: BTreeMap<LogIndex, Vec<AnyOutcome>>,
-    /// The entry that first gave each block a place.
+    /// The entry that first gave each block a location in a pack.
     first_packed: BTreeMap<Multihash, LogIndex>,
     /// The orphans and the number of landings at the last request for a purge.
     before_purge: (Vec<(String, u64)>, u64),
@@ -67,7 +67,7 @@ impl BucketModel {
         Some(Audit { rows, tier, prefix: BucketPrefix::name(CLUSTER, tier.id), objects, states, published })
     }
 
-    /// Applies and judges the next committed entry, which the oracle has already.
+    /// Applies and checks the next committed entry, which the oracle has already.
     pub(crate) fn apply(
         &mut self,
         entry: &Entry,
@@ -117,12 +117,12 @@ impl BucketModel {
         }
     }
 
-    /// Whether the block got a place in a pack at `index` or before.
+    /// Whether the block got a location in a pack at `index` or before.
     pub(crate) fn was_packed_by(&self, name: &Multihash, index: LogIndex) -> bool {
         self.first_packed.get(name).is_some_and(|first| *first <= index)
     }
 
-    /// Judges a member's outcomes of an entry.
+    /// Checks a member's outcomes of an entry.
     pub(crate) fn check_outcomes(&self, node: usize, index: LogIndex, said: &[AnyOutcome]) -> Verdict {
         let Some(known) = self.outcomes.get(&index) else { return Ok(()) };
         demand(known == said, Invariant::StateMachineSafety, || {
@@ -174,7 +174,7 @@ impl BucketModel {
     }
 }
 
-/// The records of the bucket, with the places of these blocks.
+/// The records of the bucket, with the locations of these blocks.
 pub(crate) fn records(rows: &TieringCatalog, names: &[Multihash]) -> Records {
     let locations = names.iter().map(|name| rows.location(name).ok()?.value).collect();
     (rows.tier().ok().and_then(|tier| tier.value), packs(rows), locations)

@@ -1,7 +1,7 @@
-//! The objects in a world's bucket.
+//! The objects in a run's bucket.
 //!
-//! Damage hides an object's bytes from the nodes, but not from the judges: it is the world's fault, and ends with the
-//! trouble, when an operator restores the object.
+//! Damage hides an object's bytes from the nodes, but not from the checkers: it is an injected fault, and ends with the
+//! fault phase, when an operator restores the object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
@@ -31,7 +31,7 @@ pub(crate) struct Objects {
 #[derive(Debug)]
 pub(crate) struct Object {
     pub(crate) bytes: Bytes,
-    /// The sound blocks of a pack, with their offsets.
+    /// The intact blocks of a pack, with their offsets.
     pub(crate) blocks: BTreeMap<Multihash, u32>,
     pub(crate) author: Author,
     /// The number of the landing.
@@ -55,7 +55,7 @@ impl Objects {
         self.stored.iter().map(|(key, object)| (key, &object.bytes))
     }
 
-    /// The objects below a folder, with their keys in that folder.
+    /// The objects below a prefix, with their keys relative to that prefix.
     pub(crate) fn below<'a>(&'a self, parent: &str) -> impl Iterator<Item = (&'a str, &'a Object)> + use<'a> {
         let prefix = format!("{parent}/");
         let behind = self.stored.range::<str, _>((Bound::Included(prefix.as_str()), Bound::Unbounded));
@@ -106,7 +106,7 @@ impl Objects {
         self.misread.insert(key.to_owned())
     }
 
-    /// Lets a pack rot or vanish. The newest catalog chunk of its folder vanishes with it.
+    /// Lets a pack rot or vanish. The newest catalog chunk under its prefix vanishes with it.
     pub(crate) fn damage(&mut self, rng: &mut SeededRng) {
         let packs = self.stored.keys().filter(|key| is_pack(key)).count() as u64;
         let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(rng.below(packs) as usize);
@@ -123,7 +123,7 @@ impl Objects {
         }
     }
 
-    /// Whether the world ever damaged a pack with this key in its folder.
+    /// Whether the simulator ever damaged a pack with this key, relative to its prefix.
     pub(crate) fn was_damaged(&self, key: &str) -> bool {
         self.damaged.iter().any(|damaged| damaged.ends_with(key))
     }

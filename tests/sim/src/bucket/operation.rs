@@ -11,7 +11,8 @@ use crate::real::host::Host;
 pub(crate) enum Operation {
     /// Attaches a bucket, or cancels a detachment.
     Attach,
-    /// Ends an attachment without the members' reports, which no law may depend on: amid faults, they seldom all arrive.
+    /// Ends an attachment without the members' reports, which no invariant may depend on: amid faults, they seldom all
+    /// arrive.
     AttachAtOnce,
     Detach,
     Checkpoint,

@@ -1,4 +1,4 @@
-//! The parameters of a world with a bucket.
+//! The parameters of a run with a bucket.
 
 use core::time::Duration;
 
@@ -19,14 +19,14 @@ pub(crate) struct BucketParameters {
     pub(crate) visits: Span,
     /// How often a visit begins a detachment.
     pub(crate) detaches: u64,
-    /// How long a request or an answer travels.
+    /// How long a request or a response travels.
     pub(crate) latency: Span,
     /// The most seconds by which the members' clocks differ.
     pub(crate) skew: u64,
     pub(crate) faults: BucketFaults,
 }
 
-/// The faults, which end with the trouble.
+/// The faults, which end with the fault phase.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct BucketFaults {
     /// Visits at which the bucket goes down for a while.
@@ -37,7 +37,7 @@ pub(crate) struct BucketFaults {
     pub(crate) lost_responses: u64,
     /// Writes that fail for the caller, and take effect much later.
     pub(crate) late_writes: u64,
-    /// Requests, answers and steps of a chore that take long.
+    /// Requests, responses and steps of a background task that take long.
     pub(crate) delays: u64,
     /// Acknowledged puts that store other bytes.
     pub(crate) wrong_puts: u64,
@@ -46,7 +46,7 @@ pub(crate) struct BucketFaults {
 }
 
 impl BucketParameters {
-    /// `None` for a world without a bucket. A world with a bucket gets more time, and more often a forced recovery.
+    /// `None` for a run without a bucket. A run with a bucket gets more time, and more often a forced recovery.
     pub(crate) fn draw(seed: u64, limits: &Limits, parameters: &mut RunParameters) -> Option<Self> {
         let rng = &mut SeededRng::new(seed, 26);
         let has_bucket = rng.permille(RUNS_PERMILLE) && !limits.plain || limits.bucket;
@@ -65,7 +65,7 @@ impl BucketParameters {
         if rng.permille(if is_mild { 500 } else { 150 }) {
             parameters.faults = parameters.faults.with(Fault::ForcedRecovery).minus(limits.without);
         }
-        // Chores mustn't ask for entries faster than a slow group commits them.
+        // Background tasks mustn't ask for entries faster than a slow group commits them.
         let commit = 2 * (parameters.latency.min + parameters.log_sync.min);
         let mut policy = ColdPolicy::default();
         policy.local_bytes = Some(rng.between(1_000, 8_000));
@@ -112,5 +112,5 @@ impl BucketParameters {
     }
 }
 
-/// The share of the worlds that have a bucket.
+/// The share of the runs that have a bucket.
 const RUNS_PERMILLE: u64 = 200;

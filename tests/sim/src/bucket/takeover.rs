@@ -1,6 +1,7 @@
-//! A cluster that takes over the folder of the living group, whose members it hasn't heard.
+//! A cluster that takes over the prefix of the live group, without having heard from its members.
 //!
-//! The takeover is production's, at one moment. The heir only needs its blocks, until the operator gives the folder back.
+//! The takeover runs production's code, at a single moment. The new cluster only needs its blocks, until the operator
+//! gives the prefix back.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -70,13 +71,14 @@ impl TakeoverCluster {
         objects.put(&holder_key(&self.prefix), (&self.marker, self.marker.clone()), Author::Fork)
     }
 
-    /// Gives the folder back.
+    /// Gives the prefix back.
     pub(crate) fn leave(self, objects: &mut Objects) -> Verdict {
         objects.delete(&holder_key(&self.prefix));
         objects.put(&format!("{}/{CLUSTER_MARKER}", self.prefix), (&self.marker, self.marker.clone()), Author::Group)
     }
 
-    /// The group deletes only packs that it had given up before the takeover, and no last copy of the heir's blocks.
+    /// The group deletes only packs that it had given up before the takeover, and no last copy of the new cluster's
+    /// blocks.
     pub(crate) fn check_delete(&self, key: &str, objects: &Objects, rows: &TieringCatalog) -> Verdict {
         let Some(name) = key.strip_prefix(&format!("{}/", self.prefix)).filter(|_| is_pack(key)) else { return Ok(()) };
         let is_later = packs(rows).iter().any(|pack| self.since < pack.id && pack_key(pack) == name);

@@ -1,4 +1,4 @@
-//! The bucket's server: requests travel, fail and land, and every landed write is judged.
+//! The bucket's server: requests travel, fail and land, and every landed write is checked.
 
 use blockraft_catalog::AnyOutcome;
 use blockraft_objects::{ErrorKind, ObjectError};
@@ -20,7 +20,7 @@ use crate::rng::SeededRng;
 use crate::time::Time;
 
 impl Environment {
-    /// Gives the world a bucket and its operator, before any node starts.
+    /// Gives the run a bucket and its operator, before any node starts.
     pub(crate) fn add_bucket(&mut self, bucket_parameters: BucketParameters, rng: SeededRng) {
         let model = BucketModel::new(&genesis(self.parameters.nodes), self.parameters.sessions, self.steps);
         let objects = Objects::default();
@@ -46,7 +46,7 @@ impl Environment {
         self.after(delay, node, Some(boot), EventKind::Wake(Wake(response, Err(unavailable()))));
     }
 
-    /// Carries a request out, and sends the answer.
+    /// Carries a request out, and sends the response.
     pub(crate) fn land(&mut self, node: usize, boot: Option<u64>, Flight { request, author, response }: Flight) {
         let Self { bucket: Some(bucket), coverage, trace, now, .. } = self else { return };
         let late = if response.is_none() { ", late" } else { "" };
@@ -70,7 +70,7 @@ impl Environment {
         self.check(verdict);
     }
 
-    /// Lets an heir take over the group's folder, or gives the folder back.
+    /// Lets another cluster take over the group's prefix, or gives the prefix back.
     pub(crate) fn change_holder(&mut self) {
         let Self { bucket: Some(Bucket { objects, model, heir, .. }), coverage, trace, now, .. } = self else { return };
         let verdict = match heir.take() {
@@ -90,7 +90,7 @@ impl Environment {
         self.check(verdict);
     }
 
-    /// Judges an entry that a member has applied, after the oracle has.
+    /// Checks an entry that a member has applied, after the oracle has.
     pub(crate) fn check_cold_entry(&mut self, node: usize, entry: &Entry, outcomes: &[AnyOutcome]) {
         let index = entry.head.position.index;
         let is_alone = self.is_alone();
@@ -122,7 +122,7 @@ impl Bucket {
     }
 
     fn put(&mut self, key: &str, bytes: &Bytes, author: Author, coverage: &mut Coverage) -> Verdict {
-        // The operator attaches a bucket only after giving the heir up.
+        // The operator attaches a bucket only after giving the new cluster up.
         if let Some(heir) = self.heir.take_if(|_| key.ends_with("/cluster")) {
             heir.leave(&mut self.objects)?;
         }

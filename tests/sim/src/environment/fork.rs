@@ -1,7 +1,7 @@
-//! Separate judges for a node after a forced recovery while the other members live.
+//! Separate checkers for a node after a forced recovery while the other members live.
 //!
-//! From the recovery on, the node has a history of its own. Its judges begin with a copy of the common state, and their
-//! findings don't count. The other members are judged as before: the recovery must not cost them any data.
+//! From the recovery on, the node has a history of its own. Its checkers begin with a copy of the common state, and
+//! their findings don't count. The other members are checked as before: the recovery must not cost them any data.
 
 use blockraft_log::{Anchor, Batch};
 use blockraft_types::{Entry, EntryHead};
@@ -38,19 +38,19 @@ impl Environment {
         });
     }
 
-    /// Whether `node_index` went on alone and `other` had been removed from the group before.
+    /// Whether `node_index` continued alone and `other` had been removed from the group before.
     ///
-    /// `node_index` would still tell `other` of the removal, and `other` has no separate judges.
+    /// `node_index` would still tell `other` of the removal, and `other` has no separate checkers.
     pub(crate) fn is_apart(&self, node_index: usize, other: usize) -> bool {
         self.forked() == Some(node_index) && self.shadows.configuration(node_index).is_removed(node_at(other))
     }
 
-    /// The place of the node that went on alone, if any.
+    /// The index of the node that continued alone, if any.
     pub(crate) fn forked(&self) -> Option<usize> {
         self.fork.as_ref().map(|fork| fork.node_index)
     }
 
-    /// Runs `act` for the node at `node_index`, in front of that node's judges.
+    /// Runs `act` for the node at `node_index`, under that node's checkers.
     pub(crate) fn before_checkers_of<T>(&mut self, node_index: usize, act: impl FnOnce(&mut Self) -> T) -> T {
         if !self.fork.as_ref().is_some_and(|fork| fork.node_index == node_index && fork.side == Side::Others) {
             return act(self);
@@ -61,7 +61,7 @@ impl Environment {
         result
     }
 
-    /// Whether the node that went on alone is acting.
+    /// Whether the node that continued alone is acting.
     pub(crate) fn is_alone(&self) -> bool {
         self.fork.as_ref().is_some_and(|fork| fork.side == Side::Alone)
     }

@@ -86,7 +86,7 @@ impl Environment {
         }
     }
 
-    /// Judges an answer about a single block.
+    /// Checks a response about a single block.
     pub(crate) fn check_read(
         &mut self,
         node_index: usize,

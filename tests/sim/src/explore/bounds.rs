@@ -78,7 +78,7 @@ pub enum Disk {
     AtOnce,
     /// At any later time, in order, or never if the power fails before.
     Late,
-    /// Never, although the disk immediately reports success. A control: the laws must notice the lie.
+    /// Never, although the disk immediately reports success. A control: the invariants must notice the lie.
     Lies,
 }
 

@@ -1,4 +1,4 @@
-//! The laws of every state: the properties of the Raft paper's figure 3, and their foundations.
+//! The invariants of every state: the properties of the Raft paper's figure 3, and their foundations.
 
 use std::collections::BTreeMap;
 
@@ -8,19 +8,19 @@ use thiserror::Error;
 
 use crate::explore::configuration::quorums_meet;
 
-/// A broken law.
+/// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{invariant}: {what}")]
 pub struct Broken {
-    /// The law's name.
+    /// The invariant's name.
     pub invariant: &'static str,
-    /// A description of the breach.
+    /// A description of the violation.
     pub what: String,
 }
 
 /// The history so far, kept outside of the members.
 ///
-/// The history is part of a state, because the same step may be judged differently after another history.
+/// The history is part of a state, because the same step may be valid after one history and invalid after another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct History {
     leaders: BTreeMap<Term, NodeId>,

@@ -46,7 +46,7 @@ pub(crate) struct Envelope {
 /// The response to a call of `set_voters`.
 pub(crate) type Response = Result<ChangeOutcome, ChangeRefusal>;
 
-/// The surroundings of a member while it acts and is judged.
+/// The surroundings of a member while it acts and is checked.
 pub(crate) struct Surroundings<'a> {
     pub(crate) membership: &'a Membership,
     pub(crate) disk: Disk,
@@ -233,7 +233,7 @@ impl Member {
         Ok(())
     }
 
-    /// Judges a message as it leaves: the sender's disk must back the message.
+    /// Checks a message as it leaves: the sender's disk must back the message.
     fn send(&self, to: NodeId, message: Message, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
         let durable = self.disk.hard_state.term;
         let voted = |term, candidate| term < durable || surroundings.history.has_voted(self.id, term, candidate);
@@ -266,7 +266,7 @@ impl Member {
         Ok(())
     }
 
-    /// Judges the laws that the member alone can have broken with its last step.
+    /// Checks the invariants that the member alone can have broken with its last step.
     fn check(&mut self, surroundings: &mut Surroundings<'_>) -> Result<(), Broken> {
         let term = self.raft.term();
         let commit = self.raft.commit_index();

@@ -74,7 +74,7 @@ impl Space {
 /// The most states of a space. They take less than 2 GiB, even while the table of visited states grows.
 pub const STATES_MAX: u64 = 50_000_000;
 
-/// A single change of members, with elections as the only trouble.
+/// A single membership change, with elections as the only disturbance.
 const CHANGE: Bounds = Bounds { changes: 1, proposals: 0, crashes: 0, ..Bounds::SMALL };
 
 /// A joint configuration is completed or reverted, and its leader may lose the power at any moment.

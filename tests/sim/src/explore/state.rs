@@ -69,7 +69,7 @@ struct Left {
 /// A step from a state to the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// The message at the given place arrives.
+    /// The message at the given index arrives.
     Deliver(usize),
     /// The message arrives, and stays on its way.
     Repeat(usize),
@@ -91,7 +91,7 @@ pub(crate) enum Action {
     Change(NodeId),
     /// A leader is asked to revert the change.
     Revert(NodeId),
-    /// A leader is asked for the voters at the given place in the setting, based on the configuration at the index.
+    /// A leader is asked for the voters at the given index in the setting, based on the configuration at the index.
     SetVoters(NodeId, usize, LogIndex),
 }
 
@@ -422,7 +422,7 @@ impl ExploredState {
         self.network.get(at).map_or_else(String::new, |envelope| envelope.value.to_string())
     }
 
-    /// Lets a member act, and judges the result.
+    /// Lets a member act, and checks the result.
     fn with(
         &mut self,
         id: NodeId,

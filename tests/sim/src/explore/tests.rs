@@ -21,7 +21,7 @@ fn only_an_open_change_of_ones_own_is_given_up() {
     assert!(history.gives_up(joint, Term(2)).is_err(), "it is left towards the new voters");
 }
 
-/// Controls: these bounds must soon reveal all of the planted mistakes.
+/// Controls: these bounds must soon reveal all of the mutations.
 #[cfg(mutations)]
 #[test]
 fn mutations_that_small_bounds_reveal_are_found() {

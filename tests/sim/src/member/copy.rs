@@ -23,8 +23,8 @@ impl Member {
 
     /// Starts a process from the copy of the node's disks.
     ///
-    /// All members in `remembered` remember more than the copy holds, so the answer of any single member must stop the
-    /// process.
+    /// All members in `remembered` remember more than the copy holds, so the response of any single member must stop
+    /// the process.
     pub(crate) fn start_copy(&self, env: &mut Environment, remembered: &[(NodeId, HighWaterMark)]) {
         let Some(BackUp { own, blocks, log, table }) = &self.back_up else { return };
         // The process works on clones, because the copy may be restored later.

@@ -1,4 +1,4 @@
-//! A forced recovery: an operator declares all other members lost, and lets a node go on alone.
+//! A forced recovery: an operator declares all other members lost, and lets a node continue alone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::member::{Disks, Member, identity};
 use crate::node_index::GROUP;
 
 impl Member {
-    /// Cuts the node's power, and lets the node go on alone at its next start, unless the disks forbid a recovery.
+    /// Cuts the node's power, and lets the node continue alone at its next start, unless the disks forbid a recovery.
     pub(crate) fn go_on_alone(&mut self, env: &mut Environment) {
         self.cut_power(env);
         let identity = identity(self.node_index, self.boots);

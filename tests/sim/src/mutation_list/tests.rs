@@ -58,7 +58,8 @@ fn asks_anew() -> bool {
     matches!(machine.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
 }
 
-/// Worlds take thousands of seeds to notice the mistake: a delete has to be acknowledged elsewhere during the read.
+/// The simulator takes thousands of seeds to notice the mutation: a delete has to be acknowledged elsewhere during the
+/// read.
 #[test]
 fn a_proof_that_is_looked_at_only_once_is_noticed() {
     assert!(asks_anew());
@@ -67,7 +68,7 @@ fn a_proof_that_is_looked_at_only_once_is_noticed() {
     blockraft_node_core::mutations::choose(None);
 }
 
-/// Whether a member with a sound log stops when the leader's log contradicts it.
+/// Whether a member with an intact log stops when the leader's log contradicts it.
 fn stops_when_contradicted() -> bool {
     let members = [1, 2, 3].map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
     let born =
@@ -88,7 +89,7 @@ fn stops_when_contradicted() -> bool {
     })
 }
 
-/// In worlds logs contradict each other only after another mistake.
+/// In simulation runs, logs contradict each other only after another mutation.
 #[test]
 fn a_contradiction_that_is_left_at_an_alarm_is_noticed() {
     assert!(stops_when_contradicted());

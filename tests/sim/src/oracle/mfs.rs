@@ -1,4 +1,4 @@
-//! The root of the mutable folders in the committed history.
+//! The MFS root in the committed history.
 
 use blockraft_catalog::{
     DagLinks, DagOutcome, Label, MfsCommit, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
@@ -13,7 +13,7 @@ impl Oracle {
         Some(&self.references.named().get(&Label::mfs_reference())?.first()?.0)
     }
 
-    /// Changes a reference. That of the folders needs a complete pin, and releases the former one.
+    /// Changes a reference. The MFS reference needs a complete pin, and releases the former one.
     pub(super) fn change_reference(&mut self, position: Position, change: &ReferenceChange) -> DagOutcome {
         if change.name == Label::mfs_reference() && self.mfs_root() == change.expected.as_ref() {
             let pin = change.target.as_ref().and_then(|root| self.rules().joined(&pin_of(root)));

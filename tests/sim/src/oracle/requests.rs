@@ -14,7 +14,7 @@ use crate::pin_rules::{PinRules, Reach};
 use crate::tenancy::NO_AUTHOR;
 
 impl Oracle {
-    /// Notes and judges the answer that a pin is set.
+    /// Notes and checks the response that a pin is set.
     pub(crate) fn acknowledge_pin(&mut self, pin: PinId) -> Verdict {
         self.promises.acknowledge(pin);
         self.promises.check(self.pins())
@@ -145,7 +145,7 @@ impl Oracle {
         })
     }
 
-    /// The outcome of a command for which the session has answered with `first`.
+    /// The outcome of a command for which the session has responded with `first`.
     fn recall(
         &mut self,
         request_id: Option<&RequestId>,

@@ -17,13 +17,13 @@ pub(crate) struct Pin {
     pub(crate) terms: Terms,
     pub(crate) is_shared: bool,
     pub(super) is_converting: bool,
-    /// The vertices with links that a sharing pin has yet to mark as whole.
+    /// The DAG nodes with links that a sharing pin has yet to mark as whole.
     pub(super) visited: Round,
-    /// The vertices that no step has examined yet.
+    /// The DAG nodes that no step has examined yet.
     pub(super) ahead: Round,
-    /// The vertices that a step found without block or without links.
+    /// The DAG nodes that a step found without block or without links.
     pub(super) lacking: Round,
-    /// How many lacking vertices in a row were examined without success.
+    /// How many lacking DAG nodes in a row were examined without success.
     pub(super) missed: usize,
 }
 
@@ -45,10 +45,10 @@ pub(crate) struct Terms {
     pub(crate) expires: Option<u64>,
     /// The root whose direct pins without a name go when the pin is complete.
     pub(crate) replaces_direct: Option<PinRoot>,
-    /// The place of the last request that joined the pin. Older pins don't replace it, except for `heir`.
+    /// The log position of the last request that joined the pin. Older pins don't replace it, except for `heir`.
     pub(crate) requested: Option<PinId>,
     pub(crate) heir: Option<PinId>,
-    /// Whether any client has asked for a replacement since. Only the judge reads this.
+    /// Whether any client has asked for a replacement since. Only the checker reads this.
     pub(crate) is_given_up: bool,
 }
 
@@ -58,17 +58,17 @@ pub(crate) struct PinPicture {
     pub(crate) request: PinRequest,
     pub(crate) phase: PinPhase,
     pub(crate) held: BTreeSet<DagNodeId>,
-    /// The numbers of held vertices, blocks and bytes, for a complete pin that isn't of the folders.
+    /// The numbers of held DAG nodes, blocks and bytes, for a complete pin other than that of MFS.
     pub(crate) counts: Option<(u64, u64, u64)>,
-    /// The numbers of vertices ahead and of lacking vertices.
+    /// The numbers of DAG nodes ahead and of lacking DAG nodes.
     pub(crate) frontier: (u64, u64),
 }
 
-/// Vertices that steps examine in turn.
+/// DAG nodes that steps examine in turn.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
     pub(super) dag_nodes: BTreeSet<DagNodeId>,
-    /// The vertex examined last.
+    /// The DAG node examined last.
     pub(super) last: Option<DagNodeId>,
 }
 
@@ -97,7 +97,7 @@ impl Pin {
         self.wanted().count() + self.visited.dag_nodes.len() > 0
     }
 
-    /// Whether the step examines lacking vertices, and the vertices in their order.
+    /// Whether the step examines lacking DAG nodes, and the DAG nodes in their order.
     pub(super) fn begin_step(&mut self) -> (bool, Vec<DagNodeId>) {
         let is_retry = self.ahead.dag_nodes.is_empty();
         if is_retry && self.has_missed_all() {
@@ -106,7 +106,7 @@ impl Pin {
         (is_retry, if is_retry { self.lacking.in_turn() } else { self.ahead.in_turn() })
     }
 
-    /// Returns whether the step stopped before a vertex for which the owner can't pay.
+    /// Returns whether the step stopped before a DAG node for which the owner can't pay.
     pub(super) fn step(
         &mut self,
         limits: StepLimits,
@@ -191,7 +191,7 @@ impl Round {
         self.last = Some(dag_node);
     }
 
-    /// The vertices behind the one examined last, and then the others.
+    /// The DAG nodes behind the one examined last, and then the others.
     pub(super) fn in_turn(&self) -> Vec<DagNodeId> {
         let mut dag_nodes: Vec<DagNodeId> = self.dag_nodes.iter().copied().collect();
         let passed = dag_nodes.partition_point(|dag_node| Some(*dag_node) <= self.last);

@@ -1,6 +1,6 @@
 //! Shared holds as every replica must have them.
 //!
-//! The model searches all held links, where a catalog records the referrers of each vertex.
+//! The model searches all held links, where a catalog records the referrers of each DAG node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use blockraft_catalog::{DagLinks, DagNodeId, PinId, PinPhase, StepLimits};
 
 use crate::pins::pin::Pin;
 
-/// The vertices that the sharing pins hold together.
+/// The DAG nodes that the sharing pins hold together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shares {
     pub(super) held: BTreeMap<DagNodeId, DagLinks>,
     /// The root of each sharing pin, until its release gives the root up.
     pub(super) roots: BTreeMap<PinId, DagNodeId>,
-    /// The held vertices that later pins skip.
+    /// The held DAG nodes that later pins skip.
     whole: BTreeSet<DagNodeId>,
 }
 
@@ -28,7 +28,7 @@ enum Work {
 type Below<'a> = &'a dyn Fn(DagNodeId) -> Option<DagLinks>;
 
 impl Shares {
-    /// The held vertices that the root of a pin leads to.
+    /// The held DAG nodes that the root of a pin leads to.
     pub(super) fn of(&self, id: PinId) -> BTreeSet<DagNodeId> {
         let mut found = BTreeSet::new();
         let mut ahead = Vec::from_iter(self.roots.get(&id).copied());
@@ -93,7 +93,7 @@ impl Shares {
         }
     }
 
-    /// Holds a vertex or gives it back. Returns the links to follow, or `None` if block or links are missing.
+    /// Holds a DAG node or gives it back. Returns the links to follow, or `None` if block or links are missing.
     fn examine(&mut self, pin: &mut Pin, work: Work, dag_node: DagNodeId, below: Below<'_>) -> Option<DagLinks> {
         match work {
             Work::Fill if self.whole.contains(&dag_node) => Some(DagLinks::default()),

@@ -188,7 +188,7 @@ pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) 
     })
 }
 
-/// The invariant that is violated soon after `act`, which gets a settled cluster and the place of its leader.
+/// The invariant that is violated soon after `act`, which gets a settled cluster and the index of its leader.
 fn violation(act: impl FnOnce(&mut Simulation, usize)) -> Option<Invariant> {
     Simulation::simulate(1, fair(), Lines::Dropped, |mut simulation| {
         let leader = leader(&mut simulation).unwrap();

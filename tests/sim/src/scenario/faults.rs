@@ -37,7 +37,7 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
         cluster.record.borrow_mut().strike(Fault::LostBlocks, *node_index);
         cluster.disks[*node_index].blocks.delete_many(&lost).await.expect("the store is open");
     }
-    // Slow repairs leave time for a wrong answer.
+    // Slow repairs leave time for a wrong response.
     cluster.links.lock().bulk_time = cluster.millis(0, 3_000);
     for node_index in &damaged {
         sleep(cluster.millis(0, 500)).await;

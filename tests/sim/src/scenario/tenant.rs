@@ -29,7 +29,7 @@ pub(super) struct Tenant {
     record: Rc<RefCell<Record>>,
 }
 
-/// The course of one upload.
+/// The plan of one upload.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub(super) kind: UploadKind,

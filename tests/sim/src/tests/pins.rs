@@ -1,4 +1,4 @@
-//! The clients of gradual pins and their judges around a single catalog, with steps of every small size.
+//! The clients of gradual pins and their checkers around a single catalog, with steps of every small size.
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{
@@ -71,7 +71,7 @@ impl Pair {
     }
 }
 
-/// The situations of a history, or its first breach.
+/// The situations of a history, or its first violation.
 fn history(seed: u64) -> Result<Vec<CoveragePoint>, (Invariant, String)> {
     let mut pair = Pair::new(seed);
     let mut pinner = Pinner::new(SeededRng::new(seed, 1));

@@ -17,7 +17,7 @@ pub(crate) struct Checker {
     files: Vec<DagNodeId>,
     /// All entries that the MFS root ever had. Each write has its own content.
     written: BTreeSet<DagNodeId>,
-    /// When each incomplete pin first held each number of vertices.
+    /// When each incomplete pin first held each number of DAG nodes.
     progress: BTreeMap<PinId, BTreeMap<usize, (LogIndex, Duration)>>,
 }
 

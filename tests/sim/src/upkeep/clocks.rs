@@ -1,4 +1,4 @@
-//! The true time of a world with owners, and the wall clocks of its nodes.
+//! The true time of a run with owners, and the wall clocks of its nodes.
 
 use blockraft_types::Membership;
 
@@ -27,7 +27,7 @@ impl WallClocks {
         self.model(now).saturating_add_signed(if (since..self.healed).contains(&now) { error } else { 0 })
     }
 
-    /// Judges an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
+    /// Checks an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
     pub(crate) fn check(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
         let is_excused = is_quorum(members, |node| self.error(index_of(node)).1 > 0);
         demand(is_excused || expiry <= self.model(now), Invariant::NoEarlyExpiry, || {

@@ -54,7 +54,7 @@ impl WorkloadData {
         Some(self.contents.lock().get(&dag_node.multihash)?.0.clone())
     }
 
-    /// A vertex and all below it.
+    /// A DAG node and all below it.
     pub(crate) fn dag(&self, root: DagNodeId) -> BTreeSet<DagNodeId> {
         let links = self.contents.lock().get(&root.multihash).map(|(_, links)| links.clone());
         links.into_iter().flatten().flat_map(|link| self.dag(link)).chain([root]).collect()

@@ -1,4 +1,4 @@
-//! The parameters of a world with a keeper.
+//! The parameters of a run with a keeper.
 
 use crate::parameters::RunParameters;
 use crate::rng::SeededRng;
@@ -18,7 +18,7 @@ pub(crate) struct Upkeep {
     pub(crate) library: WorkloadData,
     /// Whether catalog comparisons get corrupt reports.
     pub(crate) has_alarms: bool,
-    /// In a world with owners.
+    /// In a run with owners.
     pub(crate) clocks: Option<WallClocks>,
 }
 
@@ -43,7 +43,7 @@ impl Upkeep {
     }
 }
 
-/// The share of the worlds with a keeper, among those without a client of gradual pins.
+/// The share of the runs with a keeper, among those without a client of gradual pins.
 pub(crate) const RUNS_PERMILLE: u64 = 200;
 
 /// The share of the runs with owners, among those that have drawn a keeper.

@@ -83,7 +83,7 @@ async fn act(client: &Client) -> Option<()> {
     }
 }
 
-/// Puts the missing blocks of a graph.
+/// Puts the missing blocks of a DAG.
 async fn supply(client: &Client, root: DagNodeId) -> Option<()> {
     for dag_node in client.library.dag(root).into_iter().filter(|dag_node| !client.has(*dag_node)) {
         client.put(dag_node).await?;
@@ -102,7 +102,7 @@ async fn collect(client: &Client) -> Option<()> {
     }
 }
 
-/// Puts a new graph, sometimes without its leaf.
+/// Puts a new DAG, sometimes without its leaf.
 pub(super) async fn upload(client: &Client, shared: Option<DagNodeId>) -> Option<DagNodeId> {
     let leaf = client.library.leaf();
     let root = client.library.file([leaf].into_iter().chain(shared).collect());
@@ -147,7 +147,7 @@ const PAUSE_MILLIS_MAX: usize = 2_000;
 /// Users remove pins when they see so many.
 const PINS_MAX: usize = 5;
 
-/// Only graphs with fewer vertices become a part of others.
+/// Only DAGs with fewer nodes become a part of others.
 pub(super) const SHARED_MAX: usize = 4;
 
 /// The blocks of one GC command: few, since runs have small limits for entries.

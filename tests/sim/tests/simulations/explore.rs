@@ -52,7 +52,7 @@ fn where_the_limit_comes_first_the_census_says_so() {
     assert_eq!((census.states, census.closed), (100, false));
 }
 
-/// A control: the laws must notice members that trust a lying disk.
+/// A control: the invariants must notice members that trust a lying disk.
 #[test]
 fn a_disk_that_lies_is_found_out() {
     let bounds = Bounds { disk: Disk::Lies, ..Bounds::SMALL };

@@ -1,4 +1,4 @@
-//! Whole worlds and explorations. Unlike unit tests, these use the optimised simulator.
+//! Whole simulation runs and explorations. Unlike unit tests, these use the optimised simulator.
 
 #[cfg(test)]
 mod core_alone;

@@ -154,7 +154,7 @@ impl BucketBench {
             self.pace(&mut side.readers(ballast)[1])?;
             await_idle(&side.ids(), side.members.dir())?;
             let traffic = side.tenant.status(0)?.traffic;
-            // Returning blocks take less than 3/4 of the room.
+            // Promoted blocks take less than 3/4 of the local capacity.
             if traffic.evicted_bytes == 0 || self.cold_mib.min(self.local_mib * 3 / 4) << 20 <= traffic.evicted_bytes {
                 return Ok(traffic.read_bytes);
             }

@@ -86,8 +86,7 @@ impl Compare {
         self.operations != [Kind::Put] || !self.block_bytes.is_empty()
     }
 
-    /// Measures each contestant `rounds` times in each cell, for at most `seconds_max`, and prints a table for every
-    /// cell.
+    /// Measures each system `rounds` times in each cell, for at most `seconds_max`, and prints a table for every cell.
     pub(crate) fn measure(&self, stage: &mut Stage, seconds_max: u64, rounds: u32) -> Result<Compared> {
         let limit = Duration::from_secs(60 * self.minutes);
         let end = Instant::now() + limit;
@@ -141,7 +140,7 @@ impl Compare {
         Ok(compared)
     }
 
-    /// Fills the contestants once, and measures all cells on the same servers.
+    /// Fills the systems once, and measures all cells on the same servers.
     fn measure_filled(
         &self,
         stage: &mut Stage,
@@ -196,7 +195,7 @@ impl Compare {
         self.operations.iter().flat_map(of_kind).collect()
     }
 
-    /// All contestants, in the order of the tables.
+    /// All systems, in the order of the tables.
     fn systems(&self, stage: &Stage) -> Result<Vec<Box<dyn SystemUnderTest>>> {
         let programs = &stage.programs;
         let mut systems: Vec<Box<dyn SystemUnderTest>> = vec![Box::new(Nodes::present(programs))];

@@ -1,4 +1,4 @@
-//! A lone node with a bucket behind a delay: the traffic of reads, checkpoints and takeovers, and the memory.
+//! A single node with a bucket behind a delay: the traffic of reads, checkpoints and takeovers, and the memory.
 
 mod reads;
 mod restores;

@@ -20,7 +20,7 @@ impl Pairs {
     }
 }
 
-/// The places of a pair in the order of measurement: the two sides go first in turn.
+/// The indices of a pair in the order of measurement: the two sides go first in turn.
 pub(crate) const fn order(round: u32) -> [usize; 2] {
     if round.is_multiple_of(2) { [1, 0] } else { [0, 1] }
 }

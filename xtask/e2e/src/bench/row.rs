@@ -23,7 +23,7 @@ pub(crate) struct Row {
     pub(crate) floor_min: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) floor_max: Option<f64>,
-    /// `value` divided by `floor`.
+    /// `value` divided by the baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ratio: Option<f64>,
     /// The limit for the value.
@@ -52,7 +52,7 @@ impl Row {
         Some(Self { min: Some(spread.min), max: Some(spread.max), ..Self::new(name, spread.median, unit) })
     }
 
-    /// Adds the floor.
+    /// Adds the baseline.
     pub(crate) fn beside(self, baseline: &Samples) -> Self {
         match baseline.spread() {
             Some(baseline) if baseline.median > 0.0 => Self {

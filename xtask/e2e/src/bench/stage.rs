@@ -31,7 +31,7 @@ pub(crate) struct Stage {
 pub(crate) struct PutLoad {
     pub(crate) block_bytes: u64,
     pub(crate) clients: u32,
-    /// The end of the load; without a bound, it goes on until dropped.
+    /// The end of the load; without a limit, it continues until dropped.
     pub(crate) seconds: Option<u64>,
     pub(crate) bytes_max: Option<u64>,
 }
@@ -41,7 +41,7 @@ impl Stage {
         Self { programs, network: Network::Loopback, dir: dir.to_owned(), loads: 0 }
     }
 
-    /// The folder for temporary files, removed after the run.
+    /// The directory for temporary files, removed after the run.
     pub(crate) fn dir(&self) -> &Path {
         &self.dir
     }
@@ -49,7 +49,7 @@ impl Stage {
     /// Three nodes that don't run yet.
     pub(crate) fn form(&self) -> Result<Members> {
         let dir = self.dir.join("cluster");
-        // A failed part leaves the folder behind.
+        // A failed part leaves the directory behind.
         if dir.exists() {
             fs::remove_dir_all(&dir).with_context(|| format!("can't remove {}", dir.display()))?;
         }
@@ -63,7 +63,7 @@ impl Stage {
         members.gather(START_TIME_MAX).map(|()| members)
     }
 
-    /// Ends the cluster and makes room for the next.
+    /// Ends the cluster and frees space for the next.
     pub(crate) fn clear(&self, members: Members) -> Result<()> {
         let dir = members.dir().to_owned();
         drop(members);
@@ -79,7 +79,7 @@ impl Stage {
         serde_json::from_str(&cids).context("the load generator names no root and leaf")
     }
 
-    /// `blockraft` in the folder of the stage, without input or output, as a client of the cluster in `cluster`.
+    /// `blockraft` in the directory of the stage, without input or output, as a client of the cluster in `cluster`.
     pub(crate) fn command(&self, cluster: &Path) -> Command {
         let mut command = signal::bound_to_parent(&self.programs.blockraft);
         command.current_dir(&self.dir).env("BLOCKRAFT_CLIENT", cluster.join("client"));
@@ -134,7 +134,7 @@ impl Stage {
 /// The length of the blocks that fill a store.
 pub(crate) const FILL_BYTES: u64 = 128;
 
-/// The name of the CAR file in the folder of the stage.
+/// The name of the CAR file in the directory of the stage.
 pub(crate) const CAR: &str = "graph.car";
 
 /// How long a cluster may take to elect a leader.

@@ -1,6 +1,6 @@
 //! `cargo xtask bench maintenance`: measures backup, scrub, join and restart, each beside a control from the same run.
 //!
-//! A figure is printed as soon as it is known. A missed bound is marked; only a failed measurement fails the command.
+//! A figure is printed as soon as it is known. A missed limit is marked; only a failed measurement fails the command.
 
 mod backup;
 mod join;

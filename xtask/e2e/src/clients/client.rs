@@ -15,7 +15,7 @@ pub(crate) enum Client {
 /// The purpose of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Task {
-    /// Uses every part of the client's interface, and checks the answers.
+    /// Uses every part of the client's interface, and checks the responses.
     UseAll,
     /// Stores blocks, files and directories, and lists the acknowledged ones.
     Store,

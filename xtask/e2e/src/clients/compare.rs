@@ -18,7 +18,7 @@ use crate::clients::tally::{EQUAL_PERCENT_MIN, Tally};
 /// What to play.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Comparison<'a> {
-    /// Chooses paragraphs of the table. The share of equal cases is judged only for the whole table.
+    /// Chooses paragraphs of the table. The share of equal cases is checked only for the whole table.
     pub(crate) only: Option<&'a str>,
     /// The nodes are asked for another file than Kubo.
     pub(crate) control: bool,

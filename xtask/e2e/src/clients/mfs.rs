@@ -1,4 +1,4 @@
-//! The checks of the mutable folders: random sequences beside Kubo, and writers under kills.
+//! The checks of MFS: random sequences beside Kubo, and writers under kills.
 
 use std::path::Path;
 use std::time::Duration;

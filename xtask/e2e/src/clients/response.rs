@@ -1,4 +1,4 @@
-//! A side's answer to a case, and its differences from Kubo's. The manual states each rule of this file.
+//! A side's response to a case, and its differences from Kubo's. The manual states each rule of this file.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ impl CaseResponse {
         format!("{} {}", self.outcome(), excerpt(text.trim_ascii())).trim_end().to_owned()
     }
 
-    /// A line for each difference from Kubo's answer.
+    /// A line for each difference from Kubo's response.
     pub(crate) fn differences(&self, kubo: &Self) -> Vec<String> {
         if self.outcome() != kubo.outcome() {
             return vec![contrast("outcome", &kubo.told(), &self.told())];

@@ -10,7 +10,7 @@ use crate::clients::script::Ended;
 pub(crate) struct Row {
     pub(crate) scenario: &'static str,
     pub(crate) client: &'static str,
-    /// The place of the client's node.
+    /// The index of the client's node.
     pub(crate) node_index: usize,
     pub(crate) ended: Ended,
 }

@@ -15,7 +15,7 @@ pub(crate) struct Rpc(pub(crate) SocketAddr);
 pub(crate) type File = (String, Vec<u8>);
 
 impl Rpc {
-    /// The body of a success, or the message of a refusal. The outer error means that no answer came.
+    /// The body of a success, or the message of a refusal. The outer error means that no response came.
     pub(crate) fn ask(self, command: &str, files: &[File]) -> Result<Result<Vec<u8>, String>> {
         let parts = files.iter().map(|(path, bytes)| {
             let kind = if path.ends_with('/') { "application/x-directory" } else { "application/octet-stream" };
@@ -39,18 +39,18 @@ impl Rpc {
         }
     }
 
-    /// The last line of the answer.
+    /// The last line of the response.
     pub(crate) fn json(self, command: &str, files: &[File]) -> Result<Value> {
         let text = String::from_utf8(self.call(command, files)?)?;
         serde_json::from_str(text.lines().last().unwrap_or_default()).with_context(|| format!("{command}: {text}"))
     }
 
-    /// The CID in the answer of `add` or `files/stat`.
+    /// The CID in the response of `add` or `files/stat`.
     pub(crate) fn hash(self, command: &str, files: &[File]) -> Result<String> {
         Ok(self.json(command, files)?["Hash"].as_str().with_context(|| format!("{command} told no CID"))?.to_owned())
     }
 
-    /// The names in a mutable folder, each with whether the entry is a folder.
+    /// The names in an MFS directory, each with whether the entry is a directory.
     pub(crate) fn entries(self, dir: &str) -> Result<Vec<(String, bool)>> {
         let listed = self.json(&format!("files/ls?arg={dir}&long=true"), &[])?;
         let entries = listed["Entries"].as_array().into_iter().flatten();

@@ -60,7 +60,7 @@ impl Sequences {
             let theirs = files.clone();
             files.iter_mut().filter(|_| self.control).for_each(|(_, bytes)| bytes.insert(0, b'!'));
             let ours = self.node(step).ask(&line, &files)?;
-            // Kubo loses a folder that is moved into itself.
+            // Kubo loses a directory that is moved into itself.
             if ours.as_ref().is_err_and(|message| message.contains("into itself")) {
                 continue;
             }
@@ -84,12 +84,13 @@ impl Sequences {
     }
 }
 
-/// Each path that commands have made, with whether a folder is there. The wide folder's own files have longer names.
+/// Each path that commands have made, with whether a directory is there. The wide directory's own files have longer
+/// names.
 fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
     let mut found = Vec::new();
     let mut dirs = vec![String::new()];
     while let Some(dir) = dirs.pop() {
-        // After a long listing, the point at which Kubo shards a folder depends on Kubo's cache.
+        // After a long listing, the point at which Kubo shards a directory depends on Kubo's cache.
         let listed = side.json(&format!("files/ls?arg={dir}/"), &[])?;
         let names = listed["Entries"].as_array().into_iter().flatten().filter_map(|entry| entry["Name"].as_str());
         for path in names.filter(|name| name.len() == 1).map(|name| format!("{dir}/{name}")) {
@@ -102,7 +103,7 @@ fn paths(side: Rpc) -> Result<Vec<(String, bool)>> {
     Ok(found)
 }
 
-/// The listing of each folder, and the bytes of each file, by path.
+/// The listing of each directory, and the bytes of each file, by path.
 fn contents(side: Rpc) -> Result<BTreeMap<String, Vec<u8>>> {
     let content = |(path, is_dir): (String, bool)| {
         let content = match is_dir {
@@ -135,7 +136,7 @@ impl Chooser {
             3..=11 => {
                 files.push((String::new(), self.bytes()));
                 let path = if kind <= 7 { self.new_path() } else { self.known_as(false) };
-                // Kubo makes or alters the folders even if it then refuses to write the file.
+                // Kubo makes or alters the directories even if it then refuses to write the file.
                 let create =
                     self.pick(&["", "&create=true", "&create=true", "&create=true", "&create=true&parents=true"]);
                 let create = if self.known.contains(&(path.clone(), true)) { "&create=true" } else { create };
@@ -158,7 +159,7 @@ impl Chooser {
             15 | 16 => {
                 let from = self.known_path();
                 let to = self.destination();
-                // Between two folders of the same name, Kubo copies.
+                // Between two directories of the same name, Kubo copies.
                 let dir = from.rsplit('/').nth(1).unwrap_or_default();
                 if !dir.is_empty() && to.trim_end_matches('/').rsplit('/').take(2).any(|name| name == dir) {
                     return self.next();
@@ -178,7 +179,7 @@ impl Chooser {
         self.known_as(is_dir)
     }
 
-    /// Mostly the path of a folder or of a file, as asked. Sometimes a path of the other kind, or of nothing.
+    /// Mostly the path of a directory or of a file, as asked. Sometimes a path of the other kind, or of nothing.
     fn known_as(&mut self, is_dir: bool) -> String {
         let is_any = self.rng.below(10) == 0 || self.known.iter().all(|known| known.1 != is_dir);
         let fitting: Vec<&String> =
@@ -227,7 +228,8 @@ impl Chooser {
     }
 }
 
-/// A folder that is sharded from its second further entry on: 256 KiB of names and CIDs are the limit, less 50 bytes.
+/// A directory that is sharded from its second further entry on: 256 KiB of names and CIDs are the limit, less 50
+/// bytes.
 fn wide_dir() -> Vec<File> {
     let name_bytes = |index: usize| if index < 974 { 228 } else { 231 } + usize::from(index < 16);
     let files = (0..1_000).map(|index| (format!("wide/{index:0width$}", width = name_bytes(index)), b"same".to_vec()));
@@ -237,5 +239,5 @@ fn wide_dir() -> Vec<File> {
 const ADD: &str = "add?quieter=true";
 const COMMANDS: usize = 12;
 
-/// One of so many sequences begins with the wide folder.
+/// One of so many sequences begins with the wide directory.
 const WIDE_EVERY: u64 = 25;

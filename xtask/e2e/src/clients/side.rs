@@ -1,4 +1,4 @@
-//! One side of the comparison, Kubo or the nodes, which answers cases.
+//! One side of the comparison, Kubo or the nodes, which responds to cases.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -21,9 +21,9 @@ pub(crate) struct Side<'a> {
     pub(crate) client: &'a Kubo,
     /// The shell text before each command line.
     pub(crate) functions: &'a str,
-    /// The folder that command lines run in.
+    /// The directory that command lines run in.
     pub(crate) fixtures: &'a Path,
-    /// The side's own folder.
+    /// The side's own directory.
     pub(crate) dir: PathBuf,
     /// The servers take turns.
     pub(crate) servers: Vec<Addresses>,
@@ -45,7 +45,7 @@ impl Side<'_> {
         }
     }
 
-    /// The answers, in the order of the cases.
+    /// The responses, in the order of the cases.
     pub(crate) fn play(mut self, cases: &[Case]) -> Vec<CaseResponse> {
         let assignments = cases.iter().zip(self.servers.clone().into_iter().cycle());
         let responses = assignments.map(|(case, server)| match case.kind {

@@ -92,7 +92,7 @@ impl Swarm {
         Sizes { round: Round::Whole, file_mib: file_mib.get(), files: self.files, roots: self.roots.get() }
     }
 
-    /// Runs the part that `only` names, or the part with the planted fault, or all parts of the round.
+    /// Runs the part that `only` names, or the part with the injected fault, or all parts of the round.
     pub(crate) fn check(&self, plan: &Plan<'_>, only: Option<&str>, rows: &mut Vec<Row>) -> Result<()> {
         let only = only.map(|name| Part::from_str(name, false).map_err(|_| anyhow!("`{name}` is no part; see --help")));
         let only = only.transpose()?;

@@ -1,4 +1,4 @@
-//! Three writers on three nodes change one mutable folder, while nodes are killed and blocks are collected continuously.
+//! Three writers on three nodes change one MFS directory, while nodes are killed and blocks are collected continuously.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,12 +15,13 @@ use crate::clients::rpc::Rpc;
 use crate::cluster::files::GC_SETTINGS;
 use crate::cluster::rng::SeededRng;
 
-/// What a writer was told. A name or a place with an unknown outcome is never used again, and isn't judged.
+/// The outcomes reported to a writer. A name or an offset with an unknown outcome is never used again, and isn't
+/// checked.
 #[derive(Debug, Default)]
 struct WriterOutcomes {
     /// The bytes of each of the writer's files; `None` after a removal or a move.
     files: BTreeMap<String, Option<Vec<u8>>>,
-    /// The places of the writer's marks in the file that all writers share.
+    /// The positions of the writer's marks in the file that all writers share.
     marks: Vec<usize>,
     acknowledged: usize,
     failed: usize,
@@ -51,7 +52,7 @@ pub(crate) fn check(programs: &Programs, dir: &Path, time: Duration, control: bo
     if control && let Some((name, _)) = outcomes[0].files.iter().find(|(_, bytes)| bytes.is_some()) {
         nodes[0].call(&format!("files/rm?arg={DIRECTORY}/{name}"), &[])?;
     }
-    // An open import of a killed node spares younger blocks, so this collection may find little.
+    // An open import of a killed node spares younger blocks, so this garbage collection may find little.
     let _refused_meanwhile = nodes[0].ask("repo/gc?silent=true", &[])?;
     for (own, outcomes) in outcomes.iter().enumerate() {
         check_outcomes(nodes[(own + 1) % NODES], outcomes)

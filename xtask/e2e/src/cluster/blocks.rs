@@ -1,4 +1,4 @@
-//! The workload of native clients that race for the same blocks, with a judge of linearizability.
+//! The workload of native clients that race for the same blocks, with a linearizability checker.
 
 use std::time::Duration;
 

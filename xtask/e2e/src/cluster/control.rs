@@ -1,4 +1,4 @@
-//! The faults that a run plants to test its own judge.
+//! The faults that a run injects to test its own checker.
 
 use clap::ValueEnum;
 

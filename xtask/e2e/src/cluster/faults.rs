@@ -42,7 +42,7 @@ pub(crate) enum Fault {
 pub(crate) enum Victim {
     /// The leader at the time.
     Leader,
-    /// The node at this place.
+    /// The node at this index.
     Node(usize),
     /// All nodes.
     All,

@@ -36,7 +36,7 @@ pub(crate) struct KeyValueRun {
 }
 
 impl KeyValueRun {
-    /// Each case goes on with the group of the last, so that one compaction serves all.
+    /// Each case continues with the group of the last, so that one compaction serves all.
     pub(crate) fn play(&self, program: &Path, dir: &Path, seed: u64, time: Duration) -> Result<()> {
         let begun = Instant::now();
         let report = |case: &'static str, result: Result<String>| {
@@ -68,7 +68,7 @@ pub(crate) fn run(program: &Path, scratch: Scratch, seed: u64, play: impl FnOnce
     played
 }
 
-/// The example below the chosen folder. Without a choice, builds it.
+/// The example below the chosen directory. Without a choice, builds it.
 pub(crate) fn program(workspace: &Workspace, choice: &Choice, example: &str) -> Result<PathBuf> {
     let build = || programs::build_as_tests(workspace, &["--example", example]);
     let path = choice.programs.clone().map_or_else(build, Ok)?.join("examples").join(example);

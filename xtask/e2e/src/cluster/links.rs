@@ -29,7 +29,7 @@ impl Links {
         nat::start(front, listener, Arc::downgrade(&self.cuts), Arc::downgrade(&self.cuts))
     }
 
-    /// Drops all datagrams from the first place to the second.
+    /// Drops all datagrams from the node at the first index to the node at the second.
     pub(crate) fn cut(&self, direction: [usize; 2]) {
         lock(&self.cuts).entry(direction.map(|index| self.listeners[&index])).or_default();
     }

@@ -48,7 +48,7 @@ impl Step {
 }
 
 impl MembershipPlan {
-    /// The course of a cluster that begins with `members` members, at least three.
+    /// The plan of a cluster that begins with `members` members, at least three.
     pub(crate) fn draw(seed: u64, members: usize) -> Self {
         Self { rng: SeededRng::new(seed), members, planned: PLANNED.iter(), is_alone: true }
     }
@@ -63,7 +63,7 @@ impl MembershipPlan {
         self.is_alone
     }
 
-    /// Whether the next step is among the planned steps, with which every course begins.
+    /// Whether the next step is among the planned steps, with which every membership plan begins.
     pub(crate) fn is_planned(&self) -> bool {
         self.planned.len() > 0
     }

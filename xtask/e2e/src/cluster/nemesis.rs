@@ -106,7 +106,7 @@ impl Nemesis {
         self.heal(stage, outcome)
     }
 
-    /// A course without other faults takes the planned steps, and further steps while there is time.
+    /// A membership plan without other faults takes the planned steps, and further steps while there is time.
     fn has_steps(&self) -> bool {
         self.membership_plan.is_alone()
             && (self.membership_plan.is_planned() || self.begun.elapsed() + STEP_TIME_USUAL < self.time)

@@ -70,7 +70,7 @@ impl Outcome {
         self.verified.iter().map(|node| node.lost).max().unwrap_or(0)
     }
 
-    /// The broken promises, with the names of some lost blocks; `None` if all blocks were judged and no fault was
+    /// The broken promises, with the names of some lost blocks; `None` if all blocks were checked and no fault was
     /// found.
     pub(crate) fn broken(&self) -> Option<String> {
         let mut broken = Vec::new();

@@ -72,7 +72,7 @@ pub(crate) struct Plan {
     pub(crate) cuts_power: bool,
 }
 
-/// A workload with its judge.
+/// A workload with its checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Load {
     Blocks,

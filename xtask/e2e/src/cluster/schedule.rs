@@ -97,7 +97,7 @@ fn length(fault: Fault, rng: &mut SeededRng) -> Duration {
     Duration::from_millis(least + rng.below(3_000))
 }
 
-/// How long clients go on at least after the last fault.
+/// How long clients continue at least after the last fault.
 const LAST_WORDS: Duration = Duration::from_millis(1_500);
 
 /// By default, Linux writes unsynced data after half a minute, and sooner if memory is short. With only a part of the

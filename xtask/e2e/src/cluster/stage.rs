@@ -37,7 +37,7 @@ pub(crate) struct NodeSetup {
     pub(crate) bucket: Option<SocketAddr>,
 }
 
-/// The `http_api` of each member, by place.
+/// The `http_api` of each member, by index.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Apis(Arc<Mutex<BTreeMap<usize, SocketAddr>>>);
 

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU16;
 
-/// The threads of the nodes at even and at odd places: both models, unless a number is forced.
+/// The threads of the nodes at even and at odd indices: both models, unless a number is forced.
 pub(crate) fn draw(seed: u64, forced: Option<NonZeroU16>) -> [u16; 2] {
     match forced {
         Some(threads) => [threads.get(); 2],

@@ -1,4 +1,4 @@
-//! What the course of a run needs from clients and their judge.
+//! The interface through which a run drives the clients and their checker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,14 +21,14 @@ pub(crate) trait Workload {
         None
     }
 
-    /// Ends the work and judges the cluster. All faults are healed.
+    /// Ends the work and checks the cluster. All faults are healed.
     fn check(self: Box<Self>, stage: &mut Stage, outcome: &mut Outcome) -> Result<()>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
     Working,
-    /// The clients go on until the faults are over.
+    /// The clients continue until the faults are over.
     Enough,
     Ended,
 }

@@ -1,4 +1,4 @@
-//! The course of a drill: ten days of use, the disaster, the procedure, and the checks.
+//! The timeline of a drill: ten days of use, the disaster, the procedure, and the checks.
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::reply::Reply;

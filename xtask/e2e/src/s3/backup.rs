@@ -14,7 +14,7 @@ use xtask::process;
 
 use crate::s3::server::{BUCKET, Server};
 
-/// Backs up a lone node twice, prunes, destroys the node, and reads a file from the restored node.
+/// Backs up a single node twice, prunes, destroys the node, and reads a file from the restored node.
 pub(crate) fn check(program: &Path, server: &Server, dir: &Path) -> Result<()> {
     let mut user = User { program, server, dir, client: None };
     let target = format!("s3://{BUCKET}/cluster");
@@ -51,7 +51,7 @@ struct User<'a> {
     program: &'a Path,
     server: &'a Server,
     dir: &'a Path,
-    /// The client folder of the running node.
+    /// The client directory of the running node.
     client: Option<String>,
 }
 

@@ -141,7 +141,7 @@ fn minio(program: &Path, dir: &Path) -> Result<(Daemon, SocketAddr)> {
     Ok((Daemon::start(&mut minio, dir.join(LOG))?, address))
 }
 
-/// A ready server refuses a request without a signature; a starting server answers 503 or nothing.
+/// A ready server refuses a request without a signature; a starting server responds with 503 or not at all.
 fn demands_keys(address: SocketAddr) -> Option<()> {
     (Reply::send(address, &format!("GET /{BUCKET}"), &[], TIMEOUT).ok()?.status == 403).then_some(())
 }

@@ -16,7 +16,7 @@ use crate::proxy::Proxy;
 use crate::s3::content::Content;
 use crate::s3::tenant::Tenant;
 
-/// The folder of such a cluster.
+/// The directory of such a cluster.
 pub(crate) struct SingleNode {
     pub(crate) tenant: Tenant,
     dir: PathBuf,
@@ -25,7 +25,7 @@ pub(crate) struct SingleNode {
 }
 
 impl SingleNode {
-    /// The folder doesn't exist yet. The node and all commands reach the bucket through `proxy`.
+    /// The directory doesn't exist yet. The node and all commands reach the bucket through `proxy`.
     pub(crate) fn at(program: &Path, dir: PathBuf, proxy: &Proxy) -> Result<Self> {
         let client = dir.join("client");
         let bucket = Some(proxy.address());
@@ -37,7 +37,7 @@ impl SingleNode {
         process::capture(&mut self.forming("init --nodes 1 --dir")).map(drop)
     }
 
-    /// The command that makes the folder from a backup.
+    /// The command that makes the directory from a backup.
     pub(crate) fn restore(&self, arguments: &str) -> Command {
         self.forming(&format!("backup restore {arguments} --data"))
     }

@@ -21,7 +21,7 @@ use crate::s3::server::{BUCKET, variables};
 #[derive(Clone, Debug)]
 pub(crate) struct Tenant {
     pub(crate) program: PathBuf,
-    /// The client folder. Commands run inside.
+    /// The client directory. Commands run inside.
     pub(crate) client: PathBuf,
     /// The S3 server whose keys all commands get.
     pub(crate) bucket: Option<SocketAddr>,
@@ -94,7 +94,7 @@ impl Tenant {
         Ok(status)
     }
 
-    /// The key of the cluster's folder in the bucket.
+    /// The cluster's prefix in the bucket.
     pub(crate) fn prefix(&self) -> Result<String> {
         let Status { folder: dir, .. } = self.status(0)?;
         let key = dir.strip_prefix(&format!("s3://{BUCKET}/"));

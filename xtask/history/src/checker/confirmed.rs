@@ -1,9 +1,9 @@
-//! Judges the promises of `Confirmed` reads.
+//! Checks the promises of `Confirmed` reads.
 //!
 //! Presence may be out of date only with regard to deletes, and never behind the client's or the node's earlier
-//! answers. "Absent" must be up to date, and is judged together with the linearizable answers. "Present" is judged
-//! against the log: the block must have been present at the answer's position or later. Positions must never go back
-//! for a client or for a node, not even after a restart of the node. `Local` reads promise neither.
+//! responses. "Absent" must be up to date, and is checked together with the linearizable responses. "Present" is
+//! checked against the log: the block must have been present at the response's position or later. Positions must never
+//! go back for a client or for a node, not even after a restart of the node. `Local` reads promise neither.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use blockraft_types::Position;
 use crate::checker::finding::{Fault, Finding};
 use crate::history::{Action, Consistency, Key, Observation, Operation};
 
-/// Finds answers older than the client's or node's earlier answers, and blocks that were absent at the answer's
+/// Finds responses older than the client's or node's earlier responses, and blocks that were absent at the response's
 /// position and ever since.
 #[must_use]
 pub fn check(history: &[Operation]) -> Vec<Finding> {
@@ -63,10 +63,10 @@ fn blocks(history: &[Operation]) -> BTreeMap<&Key, Block<'_>> {
     blocks
 }
 
-/// Finds a block that was shown although it was deleted at the answer's position, and not put again before the answer
-/// returned.
+/// Finds a block that was shown although it was deleted at the response's position, and not put again before the
+/// response returned.
 ///
-/// Without a delete at or before the position, any earlier put explains the answer, for each kind of read.
+/// Without a delete at or before the position, any earlier put explains the response, for each kind of read.
 fn ghost(key: &Key, block: Option<&Block<'_>>, shown: &Operation, position: Position) -> Option<Finding> {
     let before = |put: &&Operation| put.invoked <= shown.returned;
     let is_unknown = block.is_some_and(|block| block.unknown.iter().any(before));
@@ -84,7 +84,7 @@ fn ghost(key: &Key, block: Option<&Block<'_>>, shown: &Operation, position: Posi
     Some(Finding { fault: Fault::Resurrected, key: Some(key.clone()), what, evidence })
 }
 
-/// Finds answers at a position below the highest that the client had seen.
+/// Finds responses at a position below the highest that the client had seen.
 fn taken_back(history: &[Operation]) -> Vec<Finding> {
     let mut clients: BTreeMap<u32, Vec<&Operation>> = BTreeMap::new();
     for operation in history {

@@ -29,11 +29,11 @@ pub enum Fault {
     Resurrected,
     /// A node served bytes that are not the block's.
     Wrong,
-    /// No order of the operations explains the answers.
+    /// No order of the operations explains the responses.
     NotLinearizable,
-    /// An answer contradicts its own position.
+    /// A response contradicts its own position.
     Position,
-    /// A `Confirmed` answer broke its promise.
+    /// A `Confirmed` response broke its promise.
     Confirmed,
 }
 

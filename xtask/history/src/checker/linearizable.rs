@@ -1,8 +1,8 @@
-//! Judges writes and up-to-date answers.
+//! Checks writes and up-to-date responses.
 //!
-//! For each block, an order of the operations must explain all answers. Included are writes, `Linearizable` reads, and
-//! "absent" from `Confirmed` reads, which is equally up to date. Operations on different blocks commute, so each block
-//! is judged separately.
+//! For each block, an order of the operations must explain all responses. Included are writes, `Linearizable` reads,
+//! and "absent" from `Confirmed` reads, which is equally up to date. Operations on different blocks commute, so each
+//! block is checked separately.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::history::{Action, Consistency, Observation, Operation, Outcome};
 /// The result of the search in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Searched<'a> {
-    /// The possible final state of each block with a write or judged read; blocks with a finding or without a verdict
+    /// The possible final state of each block with a write or checked read; blocks with a finding or without a verdict
     /// are left out.
     pub ends: BTreeMap<&'a str, FinalState>,
     /// Blocks whose operations no order explains.
@@ -51,7 +51,7 @@ pub fn search_all(history: &[Operation]) -> Searched<'_> {
     searched
 }
 
-/// How an operation changed or observed a block's presence, or `None` for operations that are not judged here.
+/// How an operation changed or observed a block's presence, or `None` for operations that are not checked here.
 fn transition(operation: &Operation) -> Option<Transition> {
     let effect = match (&operation.outcome, &operation.action) {
         (Outcome::Done { effect, .. }, _) => effect,
@@ -87,7 +87,7 @@ fn unexplained(key: &str, operations: &[(&Operation, Transition)], step: usize) 
     }
 }
 
-/// The maximum number of operations in the evidence: the last before the unexplained answer.
+/// The maximum number of operations in the evidence: the last before the unexplained response.
 const EVIDENCE_MAX: usize = 24;
 
 #[cfg(test)]

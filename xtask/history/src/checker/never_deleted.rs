@@ -1,4 +1,4 @@
-//! Judges blocks without any attempted delete: once present, always present.
+//! Checks blocks without any attempted delete: once present, always present.
 //!
 //! A single pass over the history.
 
@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::checker::finding::{Fault, Finding};
 use crate::history::{Action, Consistency, Key, Observation, Operation};
 
-/// Finds answers "absent", and listings without the block, that were requested after the block was known to be present.
+/// Finds "absent" responses, and listings without the block, that were requested after the block was known to be
+/// present.
 ///
-/// `Local` answers may be arbitrarily old, and are skipped.
+/// `Local` responses may be arbitrarily old, and are skipped.
 #[must_use]
 pub fn scan(history: &[Operation]) -> Vec<Finding> {
     let deleted: BTreeSet<&Key> = history

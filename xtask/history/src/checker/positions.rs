@@ -1,4 +1,4 @@
-//! Judges positions: the log must agree with the writes of each block, and with time.
+//! Checks positions: the log must agree with the writes of each block, and with time.
 //!
 //! Only writes that changed a block's presence are replayed, because only their entries are surely in the log at the
 //! reported position.
@@ -98,7 +98,7 @@ fn one_term_per_index(history: &[Operation]) -> Vec<Finding> {
     findings
 }
 
-/// Finds answers older than a write that was acknowledged before the request.
+/// Finds responses older than a write that was acknowledged before the request.
 fn compare_with_time(history: &[Operation]) -> Vec<Finding> {
     let mut returns: Vec<(u64, Position, &Operation)> =
         history.iter().filter_map(|operation| Some((operation.returned, logged(operation)?, operation))).collect();

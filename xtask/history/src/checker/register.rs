@@ -1,14 +1,14 @@
-//! Searches for an order of a block's operations that explains every answer.
+//! Searches for an order of a block's operations that explains every response.
 //!
 //! The order must be consistent with time, so the block is linearizable if an order exists. A block's presence is a
 //! register of one bit. The search goes through invocations and returns in the order of time. It keeps every possible
 //! state of the register, together with the open operations that have taken effect (the search of Wing and Gong, with
-//! Lowe's change to forget operations once they return). Operations without an answer never return. Unknown puts are
+//! Lowe's change to forget operations once they return). Operations without a response never return. Unknown puts are
 //! interchangeable once invoked, so the search keeps only the number of used ones, and likewise for deletes.
 
 use std::collections::HashSet;
 
-/// How an operation changed or observed a block's presence, according to its answer.
+/// How an operation changed or observed a block's presence, according to its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Transition {
     /// Absent before, present after.
@@ -19,9 +19,9 @@ pub enum Transition {
     SeePresent,
     /// Absent before and after.
     SeeAbsent,
-    /// Possibly present after: a put without an answer.
+    /// Possibly present after: a put without a response.
     MaybePut,
-    /// Possibly absent after: a delete without an answer.
+    /// Possibly absent after: a delete without a response.
     MaybeDelete,
 }
 
@@ -30,7 +30,7 @@ pub enum Transition {
 pub struct Step {
     /// The time of the invocation.
     pub invoked: u64,
-    /// The time of the return; ignored for operations without an answer.
+    /// The time of the return; ignored for operations without a response.
     pub returned: u64,
     /// The change or observation.
     pub transition: Transition,
@@ -44,7 +44,7 @@ pub enum Search {
         /// The possible state of the block afterwards.
         end: FinalState,
     },
-    /// No order exists: the answer of this step can't be explained.
+    /// No order exists: the response of this step can't be explained.
     Unexplained {
         /// The index in the given steps, from 0.
         step: usize,
@@ -60,7 +60,7 @@ pub enum FinalState {
     Present,
     /// Certainly absent.
     Absent,
-    /// Present or absent, depending on operations without an answer.
+    /// Present or absent, depending on operations without a response.
     Either,
 }
 
@@ -153,7 +153,7 @@ impl Frontier {
         Ok(())
     }
 
-    /// Keeps only the worlds in which the operation has taken effect by now.
+    /// Keeps only the candidate states in which the operation has taken effect by now.
     fn settle(&mut self, step: usize) -> Result<(), Stuck> {
         let slot = self.slots.iter().position(|slot| slot.is_some_and(|(open, _)| open == step));
         let slot = slot.expect("an operation returns once, after its invocation");
@@ -239,7 +239,7 @@ impl Frontier {
 /// How many operations on a block may be open at once.
 const SLOTS: usize = 64;
 
-/// How many worlds a single step may visit.
+/// How many candidate states a single step may visit.
 const CANDIDATES_MAX: usize = 200_000;
 
 #[cfg(test)]

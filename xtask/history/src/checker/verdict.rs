@@ -1,4 +1,4 @@
-//! Runs all judges and collects their findings.
+//! Runs all checkers and collects their findings.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::checker::finding::{Fault, Finding};
 use crate::checker::{confirmed, linearizable, never_deleted, positions};
 use crate::history::{Observation, Operation, Outcome};
 
-/// The verdict of all judges on a history.
+/// The verdict of all checkers on a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
     /// Operations that happened.
@@ -28,7 +28,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// Whether every promise was kept and every block could be judged.
+    /// Whether every promise was kept and every block could be checked.
     #[must_use]
     pub fn is_clean(&self) -> bool {
         self.faults.is_empty() && self.undecided == 0
@@ -45,7 +45,7 @@ impl Verdict {
     }
 }
 
-/// Runs all judges on `history`.
+/// Runs all checkers on `history`.
 #[must_use]
 pub fn check(history: &[Operation]) -> Verdict {
     let mut verdict = Verdict::default();
@@ -87,7 +87,7 @@ mod tests {
     use crate::history::story::HistoryBuilder;
     use crate::history::{Action, Consistency, Observation, Operation, Outcome};
 
-    /// The answers of a correct cluster.
+    /// The responses of a correct cluster.
     fn honest() -> Vec<Operation> {
         HistoryBuilder::default()
             .put("a", Observation::Created)

@@ -77,7 +77,7 @@ pub fn read(path: &Path) -> Result<Vec<Operation>> {
 pub struct Continuation {
     /// The first time after all operations of the history.
     pub begins_ns: u64,
-    /// The first unused client number: a new client has not seen any earlier answer.
+    /// The first unused client number: a new client has not seen any earlier response.
     pub first_client: u32,
 }
 

@@ -14,7 +14,7 @@ pub struct Operation {
     ///
     /// A client performs one operation at a time.
     pub client: u32,
-    /// The node that answered, or the only node that the client could ask; `None` if unknown.
+    /// The node that responded, or the only node that the client could ask; `None` if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<u64>,
     /// The request.
@@ -22,7 +22,7 @@ pub struct Operation {
     pub action: Action,
     /// The time of the request, in nanoseconds.
     pub invoked: u64,
-    /// The time of the answer, or when the client gave up, in nanoseconds.
+    /// The time of the response, or when the client gave up, in nanoseconds.
     pub returned: u64,
     /// The outcome.
     #[serde(flatten)]
@@ -49,14 +49,14 @@ pub enum Action {
     Get {
         /// The block's name.
         key: Key,
-        /// The required certainty of the answer.
+        /// The required certainty of the response.
         consistency: Consistency,
     },
     /// Ask whether a block is visible.
     Stat {
         /// The block's name.
         key: Key,
-        /// The required certainty of the answer.
+        /// The required certainty of the response.
         consistency: Consistency,
     },
     /// Read one page of the listing.
@@ -64,16 +64,16 @@ pub enum Action {
         /// The name before the first block of the page; `None` for the first page.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         after: Option<Key>,
-        /// The required certainty of the answer.
+        /// The required certainty of the response.
         consistency: Consistency,
     },
 }
 
-/// The required certainty of an answer about presence.
+/// The required certainty of a response about presence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Consistency {
-    /// The answering node's own state, which may be out of date.
+    /// The responding node's own state, which may be out of date.
     Local,
     /// "Absent" is up to date; "present" may miss deletes that this client has not seen.
     Confirmed,

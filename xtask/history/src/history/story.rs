@@ -56,13 +56,13 @@ impl HistoryBuilder {
         self
     }
 
-    /// Sets the node that answered the last operation.
+    /// Sets the node that responded to the last operation.
     pub(crate) fn from(mut self, node: u64) -> Self {
         self.last().node = Some(node);
         self
     }
 
-    /// Sets the position of the last answer.
+    /// Sets the position of the last response.
     pub(crate) fn at(mut self, index: u64) -> Self {
         if let Outcome::Done { position, .. } = &mut self.last().outcome {
             *position = position_of(index);

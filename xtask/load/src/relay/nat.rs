@@ -1,7 +1,7 @@
 //! The UDP relay of all tests with real processes. `xtask-e2e` includes this file, so it may use only `std`.
 //!
-//! A relay works like a router with NAT. Datagrams to the front address go on to the target, and responses come back
-//! the same way. Each sender gets its own port towards the target, and loses the port after a long time without
+//! A relay works like a router with NAT. Datagrams to the front address are forwarded to the target, and responses come
+//! back the same way. Each sender gets its own port towards the target, and loses the port after a long time without
 //! responses.
 
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 //! Builds from a git URL, which share third-party crates with the workspace, and never share our own.
 //!
-//! `cargo install --git` gives the crates of a checkout the same file names at every commit, even the workspace's names,
-//! and assumes that files in cargo's home never change. So a used build folder would supply stale crates. The path of
-//! a workspace wrapper is part of those names, and here each commit has another wrapper.
+//! `cargo install --git` gives the crates of a checkout the same file names at every commit, even the workspace's
+//! names, and assumes that files in cargo's home never change. So a used build directory would supply stale crates. The
+//! path of a workspace wrapper is part of those names, and here each commit has another wrapper.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 
 use crate::process;
 
-/// The settings of these builds. When the value is dropped, our crates of these builds leave the shared folder.
+/// The settings of these builds. When the value is dropped, our crates of these builds leave the shared directory.
 #[derive(Debug)]
 pub(crate) struct Builds {
     shared: PathBuf,
@@ -23,7 +23,7 @@ pub(crate) struct Builds {
 }
 
 impl Builds {
-    /// `manifest` is the text of the workspace's `Cargo.toml`, and `shared` the workspace's target folder.
+    /// `manifest` is the text of the workspace's `Cargo.toml`, and `shared` the workspace's target directory.
     pub(crate) fn prepare(manifest: &str, shared: PathBuf, scratch: &Path, commit: &str) -> Result<Self> {
         let wrapper = process::script(scratch.join(format!("rustc-at-{commit}")), "exec")?;
         fs::write(scratch.join(PROFILE), profile(manifest)?)?;

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 
 use crate::process;
 
-/// Runs `program` in the new `dir`, beside `photos`, and expects an equal folder `photos-again`.
+/// Runs `program` in the new `dir`, beside `photos`, and expects an equal directory `photos-again`.
 pub(crate) fn run(program: &mut Command, dir: &Path) -> Result<()> {
     let photos = dir.join("photos");
     fs::create_dir_all(photos.join("summer"))?;

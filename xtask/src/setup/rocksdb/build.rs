@@ -17,7 +17,7 @@ use crate::setup::rocksdb::progress::{self, Total};
 /// The inputs of the build.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Build<'a> {
-    /// The package's folder.
+    /// The package's directory.
     pub(crate) work: &'a Path,
     /// The version of the crate `rocksdb`.
     pub(crate) version: &'a str,
@@ -39,7 +39,7 @@ pub(crate) enum Sources {
 }
 
 impl Build<'_> {
-    /// Builds the library and returns its folder.
+    /// Builds the library and returns its directory.
     pub(crate) fn run(self, sources: Sources) -> Result<PathBuf> {
         let Self { work, version, lock, .. } = self;
         // The remains of an earlier attempt.
@@ -116,7 +116,7 @@ fn manifest(version: &str, patch: Patch) -> String {
     )
 }
 
-/// The folder of the crate's sources, fetched by cargo if need be.
+/// The directory of the crate's sources, fetched by cargo if need be.
 fn dir_of_crate(work: &Path) -> Result<PathBuf> {
     // The dependencies of other platforms may never have been fetched.
     let said = process::capture(Command::new("rustc").arg("-vV"))?;
@@ -134,7 +134,7 @@ fn dir_of_crate(work: &Path) -> Result<PathBuf> {
     Path::new(manifest).parent().map(Path::to_owned).context("a manifest lies in no folder")
 }
 
-/// The output folder of the build script of `librocksdb-sys`, from cargo's JSON messages.
+/// The output directory of the build script of `librocksdb-sys`, from cargo's JSON messages.
 fn out_dir(messages: &str) -> Option<PathBuf> {
     messages.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()).find_map(|message| {
         let executed = message["reason"] == "build-script-executed"

@@ -3,7 +3,7 @@
 use std::fs;
 use std::thread;
 
-/// As many compilers as there are cores and room for, at `bytes_each`; `None` if a single compiler needs more memory
+/// As many compilers as there are cores and memory for, at `bytes_each`; `None` if a single compiler needs more memory
 /// than is free. If the free memory is unknown, only the cores count.
 pub(crate) fn compilers(bytes_each: u64) -> Option<usize> {
     let cores = thread::available_parallelism().map_or(1, usize::from);
@@ -35,7 +35,7 @@ fn available(meminfo: &str) -> Option<u64> {
     line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// The free memory under a limit. Merely cached files make room when needed, and so count as free.
+/// The free memory under a limit. Merely cached files are evicted when needed, and so count as free.
 fn left(limit: &str, used: &str, stat: &str) -> Option<u64> {
     let limit: u64 = limit.trim().parse().ok()?;
     let used: u64 = used.trim().parse().unwrap_or(0);

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::{cache, process, tool};
 
-/// The folder for the linker. `sys_version` has the form `0.19.0+11.8.1`.
+/// The directory for the linker. `sys_version` has the form `0.19.0+11.8.1`.
 pub(crate) fn find_or_install(sys_version: &str) -> Result<String> {
     let (_, version) = sys_version.split_once('+').context("librocksdb-sys names no version of RocksDB")?;
     let links = cache::dir()?.join(format!("rocksdb-{version}{LINKS}"));
@@ -53,7 +53,7 @@ fn install(version: &str, links: &Path) -> Result<()> {
     Ok(fs::rename(fresh, links)?)
 }
 
-/// The end of the linker's folder. The build script of the program `blockraft` knows the library by this text.
+/// The end of the linker's directory. The build script of the program `blockraft` knows the library by this text.
 pub(crate) const LINKS: &str = "-prebuilt/link";
 
 const PROBE: &str = "void *rocksdb_options_create(void);\nint main(void) { return !rocksdb_options_create(); }\n";

@@ -30,7 +30,7 @@ pub struct DirectoryDisk {
 impl Drop for DirectoryDisk {
     fn drop(&mut self) {
         // Closing the file isn't enough: a child process that is just being started holds a copy of the descriptor, and
-        // the lock with it, until its `exec`. If unlocking fails, closing still releases the lock, perhaps later.
+        // therefore the lock, until its `exec`. If unlocking fails, closing still releases the lock, perhaps later.
         let _ = self.lock.unlock();
     }
 }
@@ -193,7 +193,7 @@ impl DiskFile for RealFile {
     }
 }
 
-/// Repeats `write`, which may stop at any byte, until all parts are written. Returns the offset behind them.
+/// Repeats `write`, which may stop at any byte, until all parts are written. Returns the end offset.
 fn write_all(
     parts: &[&[u8]],
     mut offset: u64,

@@ -1,6 +1,7 @@
 //! A directory in memory that loses power on demand.
 //!
-//! Synced data survives. Of the rest, each sector, each length and each name is old or new, as a seed decides.
+//! Synced data survives. For each unsynced sector, file length and file name, a random seed decides whether the old or
+//! the new state survives.
 
 use core::panic::{RefUnwindSafe, UnwindSafe};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +25,7 @@ pub struct MemoryDisk {
     state: Arc<Mutex<MemoryDiskState>>,
 }
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so the disk may be used after a panic.
 impl UnwindSafe for MemoryDisk {}
 impl RefUnwindSafe for MemoryDisk {}
 
@@ -100,9 +101,9 @@ struct FileState {
 }
 
 impl MemoryDisk {
-    /// An empty directory on a disk without bounds.
+    /// Creates an empty directory on a disk without limits.
     ///
-    /// The seed decides what a power cut takes.
+    /// The seed decides which unsynced data a power cut loses.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
@@ -137,18 +138,18 @@ impl MemoryDisk {
         self.state.lock().preferred_page_bytes = NonZeroU32::new(page_bytes);
     }
 
-    /// Bounds the bytes in all files together.
+    /// Limits the total size of all files.
     pub fn set_capacity_bytes(&self, capacity_bytes: u64) {
         self.state.lock().capacity_bytes = capacity_bytes;
     }
 
-    /// Bounds the bytes in all files together, without an effect on the reported free space.
+    /// Limits the total size of all files, without changing the reported free space.
     #[cfg(test)]
     pub(crate) fn set_quota_bytes(&self, quota_bytes: u64) {
         self.state.lock().quota_bytes = quota_bytes;
     }
 
-    /// Bounds how many files may be open at once, as a process's limit does.
+    /// Limits the number of open files, like a process's file descriptor limit.
     pub fn set_open_files_max(&self, open_files_max: usize) {
         self.state.lock().open_files_max = open_files_max;
     }
@@ -159,7 +160,7 @@ impl MemoryDisk {
         self.state.lock().open_files
     }
 
-    /// Makes syncs honest or not.
+    /// Sets whether syncs really make data durable.
     pub fn set_syncs(&self, syncs: SyncBehavior) {
         self.state.lock().syncs = syncs;
     }
@@ -190,7 +191,7 @@ impl MemoryDisk {
         self.state.lock().peak_bytes
     }
 
-    /// Cuts the power in the middle of the step that comes after `steps` others.
+    /// Lets `steps` more steps succeed, and cuts the power in the middle of the next one.
     ///
     /// From then on every call fails.
     pub fn cut_power_after(&self, steps: u64) {
@@ -198,7 +199,7 @@ impl MemoryDisk {
         state.power = PowerState::OffAt(state.steps + steps);
     }
 
-    /// Lets the step that comes after `steps` others fail, perhaps half done.
+    /// Lets `steps` more steps succeed, and makes the next one fail, perhaps half done.
     ///
     /// After a failed sync of a file, the unsynced data can still be read, but is never written, as on Linux.
     pub fn fail_after(&self, steps: u64) {
@@ -206,9 +207,9 @@ impl MemoryDisk {
         state.power = PowerState::FailsAt(state.steps + steps);
     }
 
-    /// Turns the power off, if it isn't, and on again.
+    /// Turns the power off, if it is on, and then on again.
     ///
-    /// Unsynced data is lost or not, by chance. Open files must be opened anew.
+    /// Unsynced data is lost at random. Open files must be reopened.
     pub fn power_cycle(&self) {
         self.state.lock().power_cycle();
     }
@@ -303,7 +304,7 @@ impl MemoryDiskState {
     }
 
     fn power_cycle(&mut self) {
-        // A journal keeps changes of names in order: a prefix survives.
+        // A file system's journal keeps directory changes in order, so a prefix of them survives.
         let survive = (self.rng.next_u64() as usize) % (self.unsynced_names.len() + 1);
         for (name, file) in std::mem::take(&mut self.unsynced_names).into_iter().take(survive) {
             match file {
@@ -455,7 +456,7 @@ impl MemoryDiskState {
         }
     }
 
-    /// Refuses to let the file reach up to `to` if the disk has too little space.
+    /// Fails if the disk has too little space for the file to grow to `to` bytes.
     fn make_space(&mut self, file: FileId, to: usize) -> io::Result<()> {
         let used_bytes = self.used_bytes();
         let free_bytes = self.capacity_bytes.saturating_sub(used_bytes);

@@ -38,7 +38,7 @@ const fn is_stream(window: &Range<u64>) -> bool {
     window.end - window.start >= WINDOW_BYTES_MIN
 }
 
-/// So many bytes within [`WINDOW_TIME_MAX`] are a stream: 8 MiB a second.
+/// Writing this many bytes within [`WINDOW_TIME_MAX`] counts as streaming: 8 MiB a second.
 const WINDOW_BYTES_MIN: u64 = 4 << 20;
 const WINDOW_TIME_MAX: Duration = Duration::from_millis(500);
 

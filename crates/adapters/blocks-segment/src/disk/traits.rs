@@ -9,8 +9,8 @@ use blockraft_platform::Errno;
 
 /// A directory.
 ///
-/// Names created, renamed or removed are durable after [`sync_directory`](Self::sync_directory), and in any state
-/// between before and after until then.
+/// Creating, renaming or removing a file is durable only after [`sync_directory`](Self::sync_directory). Until then, a
+/// power cut may keep or lose the change.
 pub trait Disk: Send + Sync + fmt::Debug + 'static {
     /// Creates a file that doesn't exist yet.
     ///
@@ -31,7 +31,7 @@ pub trait Disk: Send + Sync + fmt::Debug + 'static {
 
     /// Removes a file.
     ///
-    /// Open handles go on reading it.
+    /// Open handles can still read it.
     ///
     /// # Errors
     ///
@@ -45,21 +45,21 @@ pub trait Disk: Send + Sync + fmt::Debug + 'static {
     /// The system's error.
     fn list(&self) -> io::Result<Vec<String>>;
 
-    /// Makes all changes of names durable.
+    /// Makes all changes to the directory's entries durable.
     ///
     /// # Errors
     ///
     /// The system's error. A failed sync must never be tried again.
     fn sync_directory(&self) -> io::Result<()>;
 
-    /// How many bytes may still be written, in all.
+    /// The free space on the disk, in bytes.
     ///
     /// # Errors
     ///
     /// The system's error.
     fn free_bytes(&self) -> io::Result<u64>;
 
-    /// Unpredictable bytes; in a simulator, seeded ones.
+    /// Returns random bytes. A simulator derives them from its seed.
     fn random(&self) -> [u8; 8];
 }
 
@@ -95,7 +95,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error; any part may have been written.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
-    /// Writes `parts` one behind the other, as [`write_at`](Self::write_at) would. The default calls `write_at` for each part.
+    /// Writes `parts` consecutively, as [`write_at`](Self::write_at) would. The default calls `write_at` for each part.
     ///
     /// # Errors
     ///
@@ -131,7 +131,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         Ok(())
     }
 
-    /// Lets the device begin with the written bytes `offset..offset + length`, so that the next sync is shorter.
+    /// Starts the writeback of the bytes `offset..offset + length`, so that the next sync is shorter.
     ///
     /// Doesn't wait, and makes nothing durable. The default does nothing.
     fn start_writeback(&self, offset: u64, length: u64) {
@@ -145,7 +145,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     /// The system's error.
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()>;
 
-    /// Cuts the file to `length`, and frees the space reserved behind the new end.
+    /// Truncates the file to `length`, and frees the space reserved after the new end.
     ///
     /// # Errors
     ///
@@ -160,7 +160,7 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     fn length(&self) -> io::Result<u64>;
 }
 
-/// Writes `parts` one behind the other, with a call for each part.
+/// Writes `parts` consecutively, with a call for each part.
 fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64) -> io::Result<()> {
     for part in parts {
         file.write_at(part, offset)?;
@@ -169,7 +169,7 @@ fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64)
     Ok(())
 }
 
-/// Whether the process, or the whole system, is at its limit of open files. The condition passes.
+/// Whether the process, or the whole system, is at its limit of open files. The condition is temporary.
 pub(crate) fn are_too_many_open(error: &io::Error) -> bool {
     let code = error.raw_os_error();
     code == Some(Errno::MFILE.raw_os_error()) || code == Some(Errno::NFILE.raw_os_error())

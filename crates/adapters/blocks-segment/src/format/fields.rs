@@ -1,4 +1,4 @@
-//! The front end of decoding: numbers and bytes off a slice, total on any input.
+//! Reads numbers and bytes from a slice, without panicking on any input.
 
 /// Reads little-endian numbers off the front of a slice; any of its methods gives `None` at the end.
 pub(super) struct FieldReader<'a>(pub(super) &'a [u8]);

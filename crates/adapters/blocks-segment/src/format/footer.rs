@@ -24,11 +24,11 @@ pub struct SegmentTrailer {
     pub table_bytes: u64,
     /// CRC32C of the table.
     pub table_crc: u32,
-    /// The segment's mark.
+    /// The segment's record magic.
     pub mark: RecordMagic,
 }
 
-/// The table and the trailer, ready to stand at `table_from`.
+/// Encodes the table and the trailer, to be written at offset `table_from`.
 #[must_use]
 pub fn encode(entries: &[FooterEntry], table_from: u64, mark: RecordMagic) -> Vec<u8> {
     FooterBuilder::of(entries).finish(table_from, mark)
@@ -61,7 +61,7 @@ impl FooterBuilder {
         self.entries += 1;
     }
 
-    /// The table and the trailer, ready to stand at `table_from`.
+    /// Encodes the table and the trailer, to be written at offset `table_from`.
     pub(crate) fn finish(self, table_from: u64, mark: RecordMagic) -> Vec<u8> {
         let mut bytes = self.table;
         let table_crc = crc32c::crc32c(&bytes);
@@ -102,8 +102,8 @@ impl SegmentTrailer {
         bytes
     }
 
-    /// Reads the last [`TRAILER_BYTES`] of a file of `file_bytes`, if they are an intact trailer of the segment with
-    /// this mark and fit the file.
+    /// Decodes the last [`TRAILER_BYTES`] of a file of length `file_bytes`. Returns `None` unless they are an intact
+    /// trailer that matches `mark` and the file's length.
     #[must_use]
     pub fn decode(bytes: &[u8], mark: RecordMagic, file_bytes: u64) -> Option<Self> {
         let (covered, crc) = bytes.split_last_chunk()?;

@@ -16,8 +16,8 @@ pub struct RecordHeader {
     pub length: u32,
     /// CRC32C of the body; 0 for voids, whose body has no meaning.
     pub body_crc: u32,
-    /// Everything before this offset was known to be synced when the record was written. The largest intact value tells
-    /// damage from a torn tail.
+    /// Everything before this offset was known to be synced when the record was written. Recovery uses the largest such
+    /// offset in an intact header to distinguish damage from a torn tail.
     pub synced: u64,
 }
 
@@ -90,7 +90,7 @@ impl RecordHeader {
         self.kind.record_bytes(self.length)
     }
 
-    /// Appends the encoded header, for `offset` in the segment with this mark.
+    /// Appends the encoded header of a record at `offset` in the segment whose record magic is `mark`.
     pub fn encode(&self, mark: RecordMagic, offset: u64, out: &mut Vec<u8>) {
         let multihash = self.kind.multihash_bytes();
         let mut covered = SmallVec::<u8, HEADER_BYTES_MAX>::new();
@@ -105,7 +105,7 @@ impl RecordHeader {
         out.extend_from_slice(&covered);
     }
 
-    /// Reads the header at `offset` of the segment with this mark; `None` if not intact.
+    /// Reads the header at `offset` of the segment whose record magic is `mark`; `None` if not intact.
     ///
     /// `bytes` should hold [`HEADER_BYTES_MAX`] bytes, or all up to the end of the file.
     #[must_use]
@@ -131,7 +131,7 @@ pub const fn aligned(offset: u64) -> u64 {
     offset.next_multiple_of(ALIGNMENT)
 }
 
-/// Covers the offset too, so that a record written to a wrong place is not accepted there.
+/// The checksum covers the offset too, so that a record written at the wrong offset is rejected.
 fn header_crc(offset: u64, covered: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&offset.to_le_bytes()), covered)
 }
@@ -145,5 +145,5 @@ pub const FIXED_BYTES: usize = 32;
 /// The longest header.
 pub const HEADER_BYTES_MAX: usize = (FIXED_BYTES + MULTIHASH_BYTES_MAX).next_multiple_of(8);
 
-/// Mark and checksum aren't covered by the checksum.
+/// The offset in the header at which the checksummed bytes start, after the record magic and the checksum itself.
 const COVERED_FROM: usize = 12;

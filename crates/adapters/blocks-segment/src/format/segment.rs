@@ -1,4 +1,4 @@
-//! The header of a segment file: version, segment number and mark.
+//! The header of a segment file: version, segment number and record magic.
 
 use super::fields::FieldReader;
 
@@ -11,7 +11,7 @@ pub struct RecordMagic(pub [u8; 8]);
 pub struct SegmentHeader {
     /// Segments are numbered from 1 in the order of their creation, never reused.
     pub number: u64,
-    /// The mark of the segment's records.
+    /// The magic bytes with which each of the segment's records starts.
     pub mark: RecordMagic,
 }
 

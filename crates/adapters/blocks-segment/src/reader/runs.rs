@@ -60,7 +60,7 @@ impl SegmentReader {
     }
 }
 
-/// A block to read, and the place for the result.
+/// A block to read, and the slot for the result.
 struct PendingRead<'a> {
     multihash: &'a Multihash,
     at: BlockLocation,
@@ -81,7 +81,7 @@ impl PendingRead<'_> {
     }
 }
 
-/// Fewer blocks are read one by one, which needs no view of the index.
+/// Fewer blocks than this are read one by one, which avoids creating a view of the index.
 const TOGETHER_MIN: usize = 4;
 
 /// Two records share a read if they span at most this many bytes. Copying more would cost more than a second call.

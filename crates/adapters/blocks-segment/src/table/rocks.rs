@@ -45,7 +45,7 @@ impl RocksTable {
 
     /// As [`open_bounded`](Self::open_bounded), and reports damage to `health`.
     pub(crate) fn open_watched(health: Arc<DatabaseHealth>, limits: Options) -> io::Result<Self> {
-        // Puts are refused while the disk is full, and go on when it has room again.
+        // Puts are refused while the disk is full, and are accepted again when it has free space.
         let options = Options { background_errors: BackgroundErrors::Resumed, ..limits };
         let open = || {
             OrderedTable::open(health.path(), &options, IfMissing::Made)

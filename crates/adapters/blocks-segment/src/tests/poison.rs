@@ -88,7 +88,7 @@ fn what_a_failed_sync_lost_is_written_again_by_the_next_life() {
     }
 }
 
-/// A control: the test above must notice a store that goes on after a failed sync.
+/// A control: the test above must notice a store that continues after a failed sync.
 #[cfg(mutations)]
 #[test]
 fn a_failed_sync_that_is_tried_again_is_noticed() {

@@ -1,4 +1,4 @@
-//! A bound on the bytes of the segment files.
+//! A limit on the total size of the segment files.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::{CompactionThreshold, Disk, MemoryDisk, MemoryTable, Options, Segment
 const BOUND: u64 = 4 << 20;
 const CEILING: u64 = BOUND / 16 * 15;
 const BLOCK_BYTES: u64 = 4 << 10;
-/// How many payloads the bound has room for.
+/// How many payloads fit within the size limit.
 const BLOCKS: u64 = BOUND / BLOCK_BYTES;
 
 fn block(n: u64) -> Block {

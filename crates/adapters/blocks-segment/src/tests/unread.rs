@@ -67,7 +67,7 @@ fn records_that_a_rebuild_could_not_read_are_indexed_once_readable() {
             churn(&mut segments, 2);
             let rebuilt = present(&open(&disk, &MemoryTable::new()).unwrap());
             assert!(expected.iter().all(|n| rebuilt.contains(n)));
-            // A block that was reported as present for lack of its tombstone stays.
+            // A block that was reported as present, because its tombstone was unreadable, stays present.
             expected.extend([None, Some(1), None, Some(16)][segment as usize - 1]);
             expected.sort_unstable();
             assert_eq!(present(&segments), expected, "segment {segment}, byte {offset}");

@@ -20,7 +20,8 @@ impl CompactionDelay {
         }
     }
 
-    /// Notes that no compaction is due. Only this allows a new delay, so that endless deletes can't starve compaction.
+    /// Notes that no compaction is due. Only after this call can a new delay start, so that endless deletes can't
+    /// starve compaction.
     pub(super) const fn caught_up(&mut self) {
         self.0 = None;
     }

@@ -139,7 +139,7 @@ fn named(block: u64) -> Multihash {
     Multihash::of(HashCode::Blake3, &block.to_le_bytes())
 }
 
-/// A turn for the entry `number`, in one of the latest sessions. Several commands often share a turn.
+/// A request id for the entry `number`, in one of the latest sessions. Several commands often share a request id.
 fn request_id(number: u64, choice: u64) -> RequestId {
     let opened = LogIndex((number / SESSION_EVERY - choice % 3 % (number / SESSION_EVERY + 1)) * SESSION_EVERY);
     let sequence = number % SESSION_EVERY;

@@ -1,4 +1,4 @@
-//! Formatting and opening of places, and the shared suite for tables.
+//! Formatting and opening directories, and the shared test suite for tables.
 
 use std::fs;
 use std::path::Path;
@@ -65,7 +65,7 @@ fn a_directory_in_use_is_locked() {
     assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Locked { .. })));
 }
 
-/// RocksDB's messages contain the file name, and a folder may be named like a lock.
+/// RocksDB's messages contain the file name, and a directory may be named like a lock.
 #[test]
 fn a_directory_that_fails_for_another_reason_is_not_called_locked() {
     let temp_dir = tempfile::tempdir().unwrap();

@@ -83,7 +83,8 @@ fn open(repository: &Path, path: &Path, access: Access) -> io::Result<Option<Fil
     }
 }
 
-/// Kubo opens the file for writing, and may run as another user. Only root can change the owner.
+/// Gives the lock file to the repository's owner, because Kubo opens it for writing and may run as another user. Only
+/// root can change the owner.
 fn hand_over(file: &File, repository: &Path) {
     let Ok(repository) = fs::metadata(repository) else { return };
     let _ = fchown(file, Some(repository.uid()), Some(repository.gid()))

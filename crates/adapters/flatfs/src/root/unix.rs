@@ -10,7 +10,7 @@ use rustix::io::Errno;
 
 use crate::access::Access;
 
-/// `syncfs` reports the write errors since this was opened.
+/// The open directory. `syncfs` on it reports the write errors since it was opened.
 #[derive(Debug)]
 pub(crate) struct RootDirectory(pub(crate) File);
 

@@ -246,7 +246,8 @@ fn rng(seed: u64, salt: u64) -> u64 {
 const DIRECTORY: &str = "BLOCKRAFT_CRASH_FOLDER";
 const SEED: &str = "BLOCKRAFT_CRASH_SEED";
 const EARLY: &str = "BLOCKRAFT_CRASH_EARLY";
-/// A program to run after each kill. The program cuts the power of the file system with the folder in its argument.
+/// A program to run after each kill. The program cuts the power of the file system that holds the directory in its
+/// argument.
 const POWER_CUT: &str = "BLOCKRAFT_CRASH_POWER_CUT";
 /// About one kill in twenty strikes between an early acknowledgement and its write; the first such kill ends the test.
 const ROUNDS_UNTIL_FOUND_OUT: u64 = 1_000;

@@ -1,4 +1,4 @@
-//! The sound part of a damaged log is saved, and the new log knows of the loss.
+//! The intact part of a damaged log is saved, and the new log records the loss.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! The seam's own suite.
+//! The conformance suite of the log traits.
 
 use std::cell::RefCell;
 

@@ -46,7 +46,7 @@ fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
     assert_eq!(read[..acknowledged.entries.len()], acknowledged.entries);
 }
 
-/// A control: the test above must notice a store that goes on after a failure.
+/// A control: the test above must notice a store that continues after a failure.
 #[cfg(mutations)]
 #[test]
 fn a_failed_write_that_is_tried_again_is_noticed() {

@@ -1,4 +1,4 @@
-//! A server on loopback that a test answers by hand.
+//! A server on loopback whose responses the test writes itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Mock {
         (head, socket.into_inner())
     }
 
-    /// Answers the next request, and returns its head. Headers may follow the status.
+    /// Responds to the next request, and returns its head. Headers may follow the status.
     pub(super) async fn respond(&self, status: &str, body: &str) -> String {
         let (head, mut socket) = self.take().await;
         let length = body.len();

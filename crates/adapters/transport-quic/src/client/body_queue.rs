@@ -1,8 +1,9 @@
 //! The order in which the bodies of a connection's requests are sent.
 //!
-//! A node reads requests in order, as it has room for them. Unread bodies hold the connection's credit. If later bodies
-//! took all credit, the body that the node reads would never arrive. So bodies are written one after the other. Short
-//! bodies may overtake with a part of the credit, since on a narrow line they would time out behind long ones.
+//! A node reads requests in order, as its memory budget allows. Unread bodies use up the connection's flow control
+//! window. If later bodies took the whole window, the body that the node is reading would never arrive. So bodies are
+//! written one after the other. Short bodies may overtake within a part of the window, since on a slow link they would
+//! time out behind long ones.
 
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 
@@ -15,7 +16,7 @@ pub(crate) struct BodyQueue {
     overtaking: Semaphore,
 }
 
-/// The right to write a body. Keep it until the answer.
+/// The permission to write a body. Keep it until the response arrives.
 #[derive(Debug, Default)]
 pub(crate) struct BodyPermit<'a> {
     writing: Option<MutexGuard<'a, ()>>,
@@ -51,10 +52,10 @@ impl BodyPermit<'_> {
     }
 }
 
-/// A quarter of the credit.
+/// A quarter of the connection's flow control window.
 const OVERTAKING_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4;
 
-/// Bodies up to this length never wait: on all streams together, they take another quarter of the credit.
+/// Bodies up to this length never wait: on all streams together, they take another quarter of the flow control window.
 const UNCOUNTED_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4 / STREAMS_MAX;
 
 #[cfg(test)]

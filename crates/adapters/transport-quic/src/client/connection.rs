@@ -1,4 +1,4 @@
-//! The client's side of the client lane: a request, a stream, an answer.
+//! The client's side of the client lane: each request and its response use one stream.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -48,15 +48,15 @@ pub enum ConnectError {
     Dial {
         /// The address.
         address: PeerAddress,
-        /// Why not.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The handshake failed: no node answered, or the other end isn't of this cluster.
+    /// The handshake failed: no node responded, or the other end doesn't belong to this cluster.
     #[error("connecting to {address}")]
     Handshake {
         /// The address.
         address: PeerAddress,
-        /// Why not.
+        /// The cause.
         source: ConnectionError,
     },
     /// Either end refused the other.
@@ -67,7 +67,7 @@ pub enum ConnectError {
         /// The reason.
         refusal: Refusal,
     },
-    /// No answer in time.
+    /// The node didn't respond in time.
     #[error("no answer from {address} in time")]
     TimedOut {
         /// The address.
@@ -88,7 +88,7 @@ impl ConnectError {
         self.handshake_failure() == Some(HandshakeFailure::Untrusted)
     }
 
-    /// Whether the node has too many handshakes under way, and may have room for a later attempt.
+    /// Whether the node has too many handshakes in progress, so that a later attempt may succeed.
     #[must_use]
     pub fn is_busy(&self) -> bool {
         self.handshake_failure() == Some(HandshakeFailure::Busy)
@@ -109,11 +109,11 @@ impl ConnectError {
     }
 }
 
-/// Why a request has no answer.
+/// Why a request got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// Header or body exceed the limits of the lane: a mistake of the caller.
+    /// The header or body exceeds the lane's limits, which is a bug in the caller.
     #[error("a request with {header_bytes} header bytes and {body_bytes} body bytes is over the limits")]
     TooLarge {
         /// Size of the header.
@@ -127,8 +127,8 @@ pub enum RequestError {
     /// The node was too busy and has done nothing; ask again later, or elsewhere.
     #[error("the node is busy")]
     Busy,
-    /// The request may have been carried out: the connection ended, or the node dropped the request, before an answer
-    /// came.
+    /// The request may have been carried out: the connection ended, or the node dropped the request, before a response
+    /// arrived.
     #[error("the request was sent, but no response arrived")]
     Unknown,
 }
@@ -198,7 +198,7 @@ impl ClientConnection {
 
     /// The number of bytes received from the node so far.
     ///
-    /// While the number grows, the node lives, however long an answer takes.
+    /// While the number grows, the node is alive, however long a response takes.
     #[must_use]
     pub fn bytes_received(&self) -> u64 {
         self.connection.stats().udp_rx.bytes
@@ -206,14 +206,14 @@ impl ClientConnection {
 
     /// The number of bytes sent to the node and received from it so far.
     ///
-    /// While the number grows fast, a long request or answer is under way.
+    /// While the number grows fast, a long request or response is under way.
     #[must_use]
     pub fn bytes_moved(&self) -> u64 {
         let stats = self.connection.stats();
         stats.udp_tx.bytes + stats.udp_rx.bytes
     }
 
-    /// From when until when the node's certificate is valid.
+    /// The validity period of the node's certificate.
     #[must_use]
     pub fn certificate_validity(&self) -> Option<Validity> {
         Validity::of_certificate(&handshake::certificate(&self.connection)?).ok()
@@ -225,7 +225,7 @@ impl ClientConnection {
         handshake::key(&self.connection).ok()
     }
 
-    /// Whether the connection lives, as far as the client knows.
+    /// Whether the connection is open, as far as the client knows.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.connection.close_reason().is_none()
@@ -237,9 +237,9 @@ impl ClientConnection {
         self.connection.close_reason().as_ref().and_then(Refusal::of)
     }
 
-    /// Sends a request and waits for the answer.
+    /// Sends a request and waits for the response.
     ///
-    /// Requests on the same connection are independent. With 64 requests under way, the call waits for its turn.
+    /// Requests on the same connection are independent. With 64 requests under way, the call waits until one finishes.
     /// Large bodies are sent one after the other.
     ///
     /// Cancellation: a dropped call is reported to the node; whether the request was carried out is unknown.
@@ -257,7 +257,7 @@ impl ClientConnection {
         let sent = exchange.ask(header, body).await;
         permit.written();
         match sent {
-            // The node may answer, or refuse, before reading the whole request.
+            // The node may respond, or refuse, before reading the whole request.
             Ok(()) | Err(WriteError::Stopped(_)) => exchange.read_response().await,
             Err(WriteError::ConnectionLost(_) | WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
                 Err(RequestError::NotSent)
@@ -265,24 +265,25 @@ impl ClientConnection {
         }
     }
 
-    /// Checks that the node is alive: its transport answers an empty request itself, without carrying out anything.
+    /// Checks that the node is alive: its transport responds to an empty request itself, without executing anything.
     ///
-    /// When a request fails after a successful check, it has at least left for a live node.
+    /// If a request fails after a successful check, it was at least sent to a live node.
     ///
     /// # Errors
     ///
-    /// [`RequestError`], in any form; a node that has just gone doesn't answer at all.
+    /// Any [`RequestError`]. A node that has just crashed doesn't respond at all.
     pub async fn prove(&self) -> Result<(), RequestError> {
         self.request(Bytes::new(), Bytes::new()).await.map(drop)
     }
 
-    /// Ends the connection.
+    /// Closes the connection.
     ///
-    /// Requests under way fail. The node is told only once: if the packet is lost, the node counts the connection until
-    /// the idle time is over.
+    /// Requests in flight fail. The close is sent only once: if that packet is lost, the node counts the connection
+    /// until its idle timeout.
     pub async fn close(&self) {
         Refusal::Closing.close(&self.connection);
-        // QUIC keeps a closed connection for several round trips, to answer late packets. A client has no use for them.
+        // QUIC keeps a closed connection for several round trips, to respond to late packets. A client doesn't need to
+        // wait for that.
         let _left = timeout(FAREWELL_TIME_MAX, self.endpoint.wait_idle()).await;
     }
 
@@ -373,5 +374,5 @@ impl StreamCode {
     }
 }
 
-/// How long the last packet of a connection may take to leave.
+/// How long to wait for a connection's closing packet to be sent.
 const FAREWELL_TIME_MAX: Duration = Duration::from_millis(20);

@@ -1,4 +1,4 @@
-//! The node's side of the client lane: requests come out, answers go back.
+//! The node's side of the client lane, which receives requests and sends responses.
 
 use core::fmt;
 use core::time::Duration;
@@ -29,9 +29,9 @@ use crate::refusal::Refusal;
 use crate::revoked_keys::RevokedKeys;
 use crate::subject::{ClientName, Subject};
 
-/// Requests of all clients of the node.
+/// Receives the requests of all of the node's clients.
 ///
-/// An empty request only asks for a sign of life, and is answered earlier.
+/// An empty request is only a liveness check, to which the transport responds itself.
 #[derive(Debug)]
 pub struct ClientListener {
     requests: AsyncMutex<mpsc::Receiver<ClientRequest>>,
@@ -41,7 +41,7 @@ pub struct ClientListener {
 
 /// A client's request.
 ///
-/// Its bytes count against the node's room until the responder has answered or is dropped.
+/// Its bytes count against the node's request budget until the responder has responded or is dropped.
 #[derive(Debug)]
 pub struct ClientRequest {
     /// The client's name in the certificate.
@@ -50,11 +50,11 @@ pub struct ClientRequest {
     pub header: Bytes,
     /// The request's body; at most 64 MiB.
     pub body: Bytes,
-    /// The way back.
+    /// The handle for sending the response.
     pub responder: Responder,
 }
 
-/// The way back to a client, for a single answer.
+/// Sends a single response to a client.
 pub struct Responder {
     stream: SendStream,
     responded: bool,
@@ -63,14 +63,14 @@ pub struct Responder {
     _permit: Option<RequestPermit>,
 }
 
-/// Why an answer didn't go out.
+/// Why a response couldn't be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RespondError {
     /// The client has given up, or its connection ended.
     #[error("the client cancelled the request or disconnected")]
     Gone,
-    /// The client didn't read the answer in time.
+    /// The client didn't read the response in time.
     #[error("the client reads too slowly")]
     Slow,
     /// Header or body are over the limits of the lane.
@@ -102,9 +102,9 @@ impl ClientListener {
 }
 
 impl Responder {
-    /// Answers the request, and resolves when QUIC has buffered the whole answer.
+    /// Sends the response, and resolves when QUIC has buffered all of it.
     ///
-    /// The client's credit bounds the buffers, so the answer leaves as fast as the client reads, within
+    /// The client's flow control window limits the buffers, so the response is sent as fast as the client reads, within
     /// [`client_response_time_max`](QuicLimits::client_response_time_max). Before ending the transport, wait for
     /// [`responses_arrived`](crate::QuicTransport::responses_arrived).
     ///
@@ -147,7 +147,7 @@ impl Responder {
     }
 }
 
-/// Counts a finished answer until the client has acknowledged it, has given up, or is gone.
+/// Tracks a completely written response until the client has acknowledged it, has given up, or has disconnected.
 fn count_until_arrived(counted: TaskTrackerToken, stream: &SendStream) {
     let ended = stream.stopped();
     tokio::spawn(async move {
@@ -170,7 +170,7 @@ impl fmt::Debug for Responder {
     }
 }
 
-/// Admission of client connections, and room for their requests.
+/// Admission of client connections, and the memory budget for their requests.
 #[derive(Debug)]
 pub(crate) struct ClientAdmission {
     cluster: ClusterId,
@@ -180,7 +180,7 @@ pub(crate) struct ClientAdmission {
     budget: Arc<RequestBudget>,
     requests: mpsc::Sender<ClientRequest>,
     closed: CancellationToken,
-    /// Answers between the call of `respond` and their arrival.
+    /// The responses that were passed to `respond` and haven't arrived yet.
     pub(crate) under_way: TaskTracker,
 }
 
@@ -252,7 +252,7 @@ impl ClientAdmission {
     }
 }
 
-/// The place of a client connection within the limits.
+/// Counts a client connection against the connection limits, until dropped.
 struct ConnectionPermit {
     connections: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
     address: IpAddr,
@@ -296,7 +296,7 @@ async fn serve_request(
     let response_time_max = limits.client_response_time_max;
     let responder = Responder { stream: send, responded: false, response_time_max, under_way, _permit: budget };
     if header.is_empty() && body.is_empty() {
-        // The client asks only whether the node lives, and the answer mustn't depend on the node's load.
+        // This is only a liveness check, and the response must not depend on the node's load.
         let _gone = responder.respond(Bytes::new(), Bytes::new()).await;
         return;
     }
@@ -306,7 +306,7 @@ async fn serve_request(
     }
 }
 
-/// Reserves room for a request and reads it. An empty request needs no room.
+/// Reserves memory for a request from the budget, and reads the request. An empty request needs no reservation.
 async fn read_request(
     receive: &mut RecvStream,
     client: &ClientName,
@@ -325,10 +325,10 @@ async fn read_request(
     Ok((header, body, Some(taken)))
 }
 
-/// Bytes of an answer handed to QUIC at once.
+/// The most bytes of a response that are passed to QUIC at once.
 const PIECE_BYTES_MAX: usize = 256 << 10;
 
-/// Bytes of an answer for which a client gets another second.
+/// The client gets one more second to read a response for each this many bytes.
 const PACE_BYTES: u64 = 32 << 10;
 
 /// Requests read and not yet accepted.

@@ -1,9 +1,9 @@
-//! Room for the bytes of requests, reserved from before their arrival until the answer.
+//! The memory budget for requests. A request's bytes are reserved from before they arrive until the response.
 //!
-//! All requests together hold a bounded number of bytes, and the requests of a single client at most half of them. So a
-//! client with a full share waits only for itself. A request takes its room whole, since requests with partial room
-//! could wait for each other. While other requests wait, a request loses its room if its client sends almost nothing.
-//! The client's total counts, not the bytes of the single request, because many requests may share a narrow line.
+//! All requests together hold a limited number of bytes, and the requests of a single client at most half of them. So a
+//! client that has used up its share delays only itself. A request reserves all its bytes at once, since requests with
+//! partial reservations could deadlock. While other requests wait, a request loses its reservation if its client sends
+//! almost nothing. This is measured per client, not per request, because many requests may share a slow link.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use crate::buffers::PooledBuffer;
 use crate::frame::StreamError;
 use crate::subject::ClientName;
 
-/// The room for requests of a node.
+/// A node's memory budget for requests.
 #[derive(Debug)]
 pub(crate) struct RequestBudget {
     bytes_max: u32,
@@ -36,7 +36,7 @@ struct ClientBudget {
     received_bytes: AtomicU64,
 }
 
-/// The room of a request.
+/// A request's reservation in the budget.
 #[derive(Debug)]
 pub(crate) struct RequestPermit {
     share: Arc<ClientBudget>,
@@ -44,10 +44,10 @@ pub(crate) struct RequestPermit {
     _of_all: OwnedSemaphorePermit,
 }
 
-/// Why the bytes of a request didn't come.
+/// Why a request's bytes didn't arrive.
 #[derive(Debug)]
 pub(crate) enum ReadError {
-    /// Other requests needed the room, or no bytes came for too long.
+    /// Other requests needed the reserved memory, or no bytes arrived for too long.
     Slow,
     /// The stream ended early, or never held a request.
     Broken,
@@ -59,7 +59,8 @@ impl RequestBudget {
         Self { bytes_max, all, clients: Mutex::default(), waiting: AtomicUsize::new(0) }
     }
 
-    /// Waits for room for `bytes` bytes. A request that is longer than a client's half takes the whole half.
+    /// Waits until `bytes` bytes can be reserved. A request that is longer than a client's half of the budget takes the
+    /// whole half.
     pub(crate) async fn take(&self, client: &ClientName, bytes: u64) -> RequestPermit {
         let share = self.share(client);
         let charge = |bytes_max: u32| u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, bytes_max);
@@ -70,7 +71,8 @@ impl RequestBudget {
         RequestPermit { share, _of_client: of_client, _of_all: of_all }
     }
 
-    /// Reads exactly `bytes` bytes of a request with room `taken`, and gives up when no bytes come for `stillness_max`.
+    /// Reads exactly `bytes` bytes of the request that holds the reservation `taken`, and gives up when no bytes arrive
+    /// for `stillness_max`.
     pub(crate) async fn read(
         &self,
         receive: &mut RecvStream,
@@ -126,7 +128,7 @@ impl From<StreamError> for ReadError {
     }
 }
 
-/// A request waiting for room.
+/// Counts a request as waiting for the budget, until dropped.
 struct WaitingRequest<'a>(&'a AtomicUsize);
 
 impl<'a> WaitingRequest<'a> {

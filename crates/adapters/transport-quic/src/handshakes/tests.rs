@@ -17,7 +17,7 @@ fn begins(handshakes: &HandshakeLimiter, remote: SocketAddr) -> Option<Handshake
     }
 }
 
-/// Takes as many places as a host gets, from different ports.
+/// Takes as many slots as a host gets, from different ports.
 fn all_from(handshakes: &HandshakeLimiter, host: u8) -> Vec<HandshakePermit> {
     (1..=320).map_while(|port| begins(handshakes, at(host, port))).collect()
 }

@@ -1,4 +1,4 @@
-//! Pauses between dials: doubling, jittered, bounded.
+//! Exponential backoff between dials, with jitter and an upper limit.
 
 use std::time::Duration;
 

@@ -42,7 +42,7 @@ impl BulkLane {
         Self { connection, spent: Arc::default() }
     }
 
-    /// Sends a transfer and waits for the receiver's verdict.
+    /// Sends a transfer and waits for the receiver to confirm or reject it.
     pub(crate) async fn give(&self, peer: NodeId, transfer: Bulk) -> Result<(), BulkError> {
         self.spent.lock().clear();
         let lost = BulkError::Lost { peer };

@@ -7,7 +7,7 @@ use crate::peer::handshake::DialError;
 use crate::refusal::{Refusal, UPGRADE_ADVICE};
 use crate::trust::{HandshakeFailure, TrustSource};
 
-/// The cause, or `None` if another connection took the dial's place.
+/// Describes the cause, or returns `None` if another connection superseded the dial.
 pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSource) -> Option<ConnectFailure> {
     use ConnectFailure::{NotAdmitted, Other};
     use DialError::{RefusedByPeer, RefusedByUs};

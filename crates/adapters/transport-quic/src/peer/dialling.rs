@@ -22,7 +22,7 @@ use crate::refusal::{Refusal, RefusalCounter};
 use crate::subject::Subject;
 use crate::trust::TrustSource;
 
-/// What the transport lends to a dial.
+/// The parts of the transport that a dial borrows.
 pub(crate) struct DialContext<'a> {
     pub(crate) identity: &'a LocalIdentity,
     /// `None` once the transport is closed.
@@ -70,7 +70,8 @@ impl DialContext<'_> {
                         tracing::warn!(%node, advice, "peer_refused_our_key_as_lost");
                     }
                     tracing::debug!(%node, %address, %error, source = source_of(&error), "dial_failed");
-                    // If the peer's own dial has succeeded meanwhile, the cause would outlast that connection.
+                    // If the peer's own dial has succeeded meanwhile, a failure recorded now would be stale, and would
+                    // outlast that connection.
                     if self.connections.connected(node).is_none()
                         && let Some(cause) = describe(&error, address, self.trust)
                     {

@@ -1,7 +1,8 @@
 //! Certificate, Hello and policy: the checks between a QUIC connection and a [`Peer`].
 //!
-//! The two ends judge alike: the certificate's name, the Hello and the expected id have to agree, and the node's own
-//! policy has the last word. A refusal is a typed close. A removed peer hears of its removal, whatever its versions and key.
+//! Both ends run the same checks: the certificate's name, the Hello and the expected id have to agree, and the node's
+//! own policy makes the final decision. A refusal closes the connection with a reason code. A removed peer is told that
+//! it was removed, whatever its versions and key.
 
 use core::fmt;
 use core::ops::RangeInclusive;
@@ -89,7 +90,7 @@ impl LocalIdentity {
                 Some(reason) => {
                     let refusal = Refusal::of(&reason);
                     self.hear_judgement(&connection, refusal);
-                    // The reason of a TLS failure has the alert, which says more.
+                    // For a TLS failure, the connection error contains the alert, which is more informative.
                     let refusal = refusal.filter(|refusal| *refusal != Refusal::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
                 }
@@ -101,7 +102,7 @@ impl LocalIdentity {
         }
     }
 
-    /// Receives the Hello of a node that dialled us. Our own Hello is the answer once both lanes are connected.
+    /// Receives the Hello of a node that dialled us. We respond with our own Hello once both lanes are connected.
     pub(crate) async fn accept(&self, connection: Connection) -> Result<LaneConnection, Refusal> {
         let (send, mut receive) =
             connection.accept_bi().await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
@@ -114,7 +115,7 @@ impl LocalIdentity {
     pub(crate) async fn say(&self, send: &mut SendStream, lane: Lane, dial: u64) -> Result<(), Refusal> {
         let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
-        // A peer that was answered elsewhere has closed the connection, or dropped the stream just before.
+        // A dialler that has connected by another path has closed this connection, or dropped the stream just before.
         let unsaid = |error| match error {
             WriteError::ConnectionLost(reason) => Refusal::of_greeting(Some(reason)),
             WriteError::Stopped(_) => Refusal::Closing,
@@ -158,8 +159,8 @@ impl LocalIdentity {
         Ok(())
     }
 
-    /// Tells the policy how the peer judged our identity. The peer's own identity was proved during the TLS handshake, unless
-    /// its key is revoked.
+    /// Tells the policy whether the peer accepted our identity. The peer's own identity was proved during the TLS
+    /// handshake, unless its key is revoked.
     fn hear_judgement(&self, connection: &Connection, refusal: Option<Refusal>) {
         if let Some(reason) = refusal.and_then(Refusal::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)

@@ -1,4 +1,4 @@
-//! Tests whether the process at the other end of a connection still runs, which tells a clone from a restart.
+//! Tests whether the process at the other end of a connection still runs, which distinguishes a clone from a restart.
 
 use core::time::Duration;
 

@@ -12,7 +12,8 @@ use crate::hello::Lane;
 use crate::peer::handshake::LaneConnection;
 use crate::refusal::Refusal;
 
-/// Halves waiting for their counterparts, bounded by the limit of simultaneous handshakes.
+/// The connections that wait for the other lane of their dial. The limit on simultaneous handshakes also limits their
+/// number.
 #[derive(Debug, Default)]
 pub(crate) struct LanePairing {
     waiting: Mutex<BTreeMap<DialKey, UnpairedLane>>,
@@ -26,8 +27,8 @@ pub(crate) struct ConnectionPair {
 }
 
 impl LanePairing {
-    /// Joins a half with its counterpart. The second half to arrive gets the pair. The first gets `None` once paired,
-    /// or is closed when no counterpart arrives in time.
+    /// Pairs a connection with the other lane of its dial. The second connection to arrive gets the pair. The first
+    /// gets `None` once paired, or is closed if the other lane doesn't arrive in time.
     pub(crate) async fn meet(
         &self,
         half: LaneConnection,
@@ -58,7 +59,7 @@ impl LanePairing {
         }
     }
 
-    /// Drops all waiting halves.
+    /// Drops all connections that wait for their other lane.
     pub(crate) fn close(&self) {
         self.waiting.lock().clear();
     }

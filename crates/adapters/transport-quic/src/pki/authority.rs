@@ -33,8 +33,8 @@ pub struct Authority {
     /// The trusted certificates. A trusted predecessor's comes first.
     certificate_pem: String,
     key: KeyPair,
-    /// The certificate in which the predecessor vouches for this authority. `None` without a predecessor, or after its
-    /// drop.
+    /// The certificate in which the predecessor vouches for this authority. `None` without a predecessor, or once the
+    /// predecessor was dropped.
     voucher_pem: Option<String>,
 }
 
@@ -86,7 +86,7 @@ impl Authority {
         Self::with_key(cluster, key, validity)
     }
 
-    /// Issues credentials that never end, under the authority that `seed` determines.
+    /// Issues credentials that never expire, under the authority that `seed` determines.
     ///
     /// The authority's key is always Ed25519: all members must derive the same key, whatever their release, and ring makes
     /// no other type from a seed.
@@ -117,10 +117,10 @@ impl Authority {
         Ok(Self { cluster, certificate_pem: certificate_pem.to_owned(), key, voucher_pem })
     }
 
-    /// Makes the successor, which takes the authority's place.
+    /// Creates the successor that replaces this authority.
     ///
     /// Nodes and clients that trust only the old authority accept the successor's certificates. Credentials from the
-    /// successor trust both authorities. The successor ends later than the old authority, whatever the clock says.
+    /// successor trust both authorities. The successor expires later than the old authority, whatever the clock says.
     ///
     /// # Errors
     ///
@@ -158,7 +158,7 @@ impl Authority {
         self.voucher_pem = None;
     }
 
-    /// The credentials as they count once the predecessor is no longer trusted.
+    /// A copy of the credentials that no longer trusts the predecessor.
     #[must_use]
     pub fn without_predecessor(&self, credentials: &Credentials) -> Credentials {
         let certificate = bundle::sections(&credentials.certificate_pem).next().unwrap_or_default();
@@ -205,7 +205,7 @@ impl Authority {
     /// Issues a certificate and a fresh key, valid for [`SUBJECT_DAYS`] from an hour ago.
     ///
     /// A node id belongs to one [incarnation](Subject::Node) for ever, which the caller has to ensure. A subject may
-    /// get a new certificate before or after the old certificate ends.
+    /// get a new certificate before or after the old certificate expires.
     ///
     /// # Errors
     ///
@@ -255,7 +255,8 @@ impl Authority {
         })
     }
 
-    /// Nodes tell the newer of two authorities by the later end, so the order must not depend on the clock.
+    /// Nodes consider the authority that expires later to be the newer one, so the successor must expire later whatever
+    /// the clock says.
     fn successor_validity(&self) -> Validity {
         let usual = Validity::starting_now(AUTHORITY_DAYS);
         let own = certificate("authority", self.own_certificate_pem()).ok();
@@ -287,7 +288,8 @@ impl core::fmt::Debug for Authority {
     }
 }
 
-/// The parameters with the same value at every start: issuing needs the authority's name, not its certificate.
+/// The authority's certificate parameters, which are the same at every start. Issuing needs only the authority's name,
+/// not its certificate.
 fn authority_params(cluster: ClusterId) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -299,14 +301,14 @@ fn authority_params(cluster: ClusterId) -> CertificateParams {
 
 /// Validity of the authority's own certificate in days: 10 years.
 ///
-/// Nodes and clients don't check the end, so certificates issued in the second half of the time are valid for their
-/// full time too.
+/// Nodes and clients don't check its expiry, so certificates issued in its last 5 years are valid for their full time
+/// too.
 pub const AUTHORITY_DAYS: u32 = 3_653;
 
 /// Validity of a node's or client's certificate in days: 5 years.
 ///
-/// A shorter time would turn a forgotten renewal into an outage of the whole cluster; revocation is the membership's
-/// work, not the calendar's.
+/// A shorter time would turn a forgotten renewal into an outage of the whole cluster. Access is revoked through the
+/// membership, not by expiry.
 pub const SUBJECT_DAYS: u32 = 1_826;
 
 /// The last second of the year 9999, since 1970: a certificate can't name a later end.

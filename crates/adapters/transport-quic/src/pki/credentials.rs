@@ -55,7 +55,7 @@ pub enum CredentialsError {
     /// The certificate has expired by this machine's clock, and other nodes refuse it.
     #[error("the certificate expired {days} days ago")]
     Ended {
-        /// Days since the end.
+        /// The number of days since it expired.
         days: u64,
     },
     /// The certificate isn't valid yet by this machine's clock, which is more likely wrong.
@@ -97,9 +97,9 @@ impl Credentials {
         Ok(KeyFingerprint::of_certificate(&certificate("certificate", &self.certificate_pem)?)?)
     }
 
-    /// From when until when the certificate is valid.
+    /// The validity period of the certificate.
     ///
-    /// After the end, a holder without a new certificate is refused.
+    /// Once it has expired, its holder is refused without a new certificate.
     ///
     /// # Errors
     ///
@@ -108,9 +108,9 @@ impl Credentials {
         Ok(Validity::of_certificate(&certificate("certificate", &self.certificate_pem)?)?)
     }
 
-    /// From when until when the authority is valid; of several, the authority that ends last counts.
+    /// The validity period of the authority, or if there are several, of the one that expires last.
     ///
-    /// No connection is refused after the end, but by then the authority should have a
+    /// No connection is refused after it expires, but by then the authority should have a
     /// [successor](crate::Authority::succeed).
     ///
     /// # Errors
@@ -123,7 +123,7 @@ impl Credentials {
         last.ok_or(CredentialsError::Pem { part: "authority", source: pem::Error::NoItemsFound })
     }
 
-    /// The ends of both certificates; `None` if they are unreadable.
+    /// The expiry times of the certificate and the authority; `None` if they are unreadable.
     pub(crate) fn ends(&self) -> Option<CertificateEnds> {
         let end = |validity: Validity| validity.until.duration_since(UNIX_EPOCH).unwrap_or_default();
         Some(CertificateEnds { node: end(self.validity().ok()?), authority: end(self.authority_validity().ok()?) })

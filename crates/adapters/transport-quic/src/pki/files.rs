@@ -21,7 +21,7 @@ pub enum ReadSecretError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
     /// Users other than the owner may read or write the file, so it is no secret.
@@ -103,8 +103,8 @@ fn check_private(path: &Path) -> Result<(), ReadSecretError> {
     if mode & !allowed == 0 { Ok(()) } else { Err(ReadSecretError::Exposed { path: path.to_owned(), mode }) }
 }
 
-/// Whether the volume belongs to a group, as with Kubernetes' `fsGroup`: folders hand their group down to new files.
-/// Each mount gives the group the rights of the owner, so an operator can't take the rights back.
+/// Whether the volume belongs to a group, as with Kubernetes' `fsGroup`: new files inherit the group of their
+/// directory. Each mount gives the group the owner's permissions, so an operator can't revoke them.
 #[cfg(unix)]
 fn is_opened_to_volume_group(path: &Path, file: &fs::Metadata) -> bool {
     let dir = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));

@@ -1,4 +1,4 @@
-//! Whose certificates a text holds.
+//! Lists the node and client certificates in a PEM text, with their holders.
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
@@ -15,7 +15,7 @@ pub struct HeldCertificate {
     pub subject: Subject,
     /// The fingerprint of the holder's key.
     pub key: KeyFingerprint,
-    /// From when until when the certificate is valid.
+    /// The validity period of the certificate.
     pub validity: Validity,
     /// The certificate alone, as PEM.
     pub pem: String,

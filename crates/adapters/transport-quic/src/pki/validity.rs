@@ -1,4 +1,4 @@
-//! From when until when a certificate counts.
+//! The validity period of a certificate.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use x509_parser::parse_x509_certificate;
 
 use crate::subject::SubjectError;
 
-/// From when until when a certificate is valid.
+/// The validity period of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     /// The first moment.

@@ -117,7 +117,7 @@ async fn the_dialler_refuses_another_node_than_the_expected_one() {
     let node = cluster.start(peer(1, 1));
     let other = cluster.start(peer(3, 1));
     node.transport.set_peer(NodeId(2), Some(other.address()));
-    // Node 1 asks for node 2 at the address of node 3, and node 3 answers truthfully.
+    // Node 1 asks for node 2 at the address of node 3, and node 3 responds truthfully.
     node.refuses(Refusal::UnexpectedNode).await;
     assert_eq!(node.transport.send(NodeId(2), "x".into()), Err(SendError::NotConnected { peer: NodeId(2) }));
 }
@@ -162,7 +162,7 @@ async fn nodes_that_dial_each_other_at_once_blame_nobody() {
     JoinSet::from_iter(nodes.into_iter().map(|node| async move { node.transport.close().await })).join_all().await;
 }
 
-/// Both nodes dialled at once, and the other connection was faster: no fault, and no warning.
+/// Both nodes dialled at once, and the other connection was faster: no error, and no warning.
 #[tokio::test]
 async fn a_dialler_that_needs_its_connection_no_more_is_not_blamed() {
     let cluster = Cluster::new();

@@ -1,4 +1,4 @@
-//! The client lane: requests, answers, and the effect of each bound.
+//! The client lane: requests, responses, and the effect of each limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ async fn client(cluster: &Cluster, node: &Node) -> ClientConnection {
     soon("a connection", ClientConnection::connect(&address, &credentials, CLUSTER)).await.unwrap()
 }
 
-/// Answers every request with its own content.
+/// Responds to every request with its own content.
 async fn echo(clients: &ClientListener) {
     while let Some(request) = clients.accept().await {
         let _client_gone = request.responder.respond(request.header, request.body).await;
@@ -162,7 +162,7 @@ async fn only_a_refusal_says_that_nothing_was_done() {
     assert_eq!(client.refusal(), Some(Refusal::Closing));
 }
 
-/// Two requests fill a client's half of the room; a third waits unread until the first is answered.
+/// Two requests fill a client's half of the budget; a third waits unread until the first has a response.
 #[tokio::test]
 async fn requests_beyond_the_memory_budget_wait_for_a_response_to_others() {
     let cluster = Cluster::new();
@@ -238,7 +238,7 @@ async fn a_sign_of_life_needs_nobody_who_accepts_and_a_dead_node_gives_none() {
     assert!(soon("the end", client.prove()).await.is_err());
 }
 
-/// Announced requests whose bytes don't come take no room from other clients, and only briefly from the same client.
+/// Announced requests whose bytes don't come take no budget from other clients, and only briefly from the same client.
 #[tokio::test]
 async fn requests_that_never_come_hold_up_nobody() {
     let cluster = Cluster::new();

@@ -1,4 +1,4 @@
-//! The seam's suite over real QUIC.
+//! The transport conformance suite over real QUIC.
 
 use std::net::UdpSocket;
 use std::sync::{Arc, Mutex};

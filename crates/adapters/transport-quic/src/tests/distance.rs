@@ -12,9 +12,9 @@ use crate::client::connection::{ClientConnection, RequestError};
 use crate::tests::harness::{CLUSTER, Cluster, Node, loopback, peer, soon};
 use crate::tests::line::{far, line};
 
-/// All frames for a peer share one stream, whose credit bounds the bytes per round trip. The credit is configured
-/// separately for the dialled and the dialling end. On a cut line no credit returns, so the frames that leave the send
-/// queue show how much there is.
+/// All frames for a peer share one stream, whose flow control window limits the bytes per round trip. The window is
+/// configured separately for the dialled and the dialling end. On a cut link the window never reopens, so the frames
+/// that leave the send queue show its size.
 #[tokio::test]
 async fn each_end_may_send_eight_mebibytes_of_frames_in_a_round_trip() {
     let cluster = Cluster::new();
@@ -78,7 +78,8 @@ async fn carry(from: &Node, to: &Node, id: NodeId) {
     tokio::join!(sending, receiving);
 }
 
-/// An answer leaves in several round trips. Closing the transport at once cuts the answer off, as the control shows.
+/// A response takes several round trips to send. Closing the transport at once cuts the response off, as the control
+/// shows.
 #[tokio::test]
 async fn a_response_that_was_given_arrives_if_the_node_waits_before_it_closes() {
     assert_eq!(response_of_a_node_that_closes(Closing::AtOnce).await, Err(RequestError::Unknown));

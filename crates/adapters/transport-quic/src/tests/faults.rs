@@ -103,7 +103,7 @@ async fn a_close_leaves_no_socket_with_the_runtime_of_the_caller() {
     assert!(closed.is_ok(), "{closed:?}");
 }
 
-/// A node with a failed socket would go on without receiving a datagram, so the failure is reported. A closed or
+/// A node with a failed socket would keep running without receiving a datagram, so the failure is reported. A closed or
 /// dropped transport hasn't failed.
 #[tokio::test]
 async fn a_socket_that_fails_is_told_and_one_that_is_closed_is_not() {
@@ -148,8 +148,8 @@ impl UdpPoller for Broken {
     }
 }
 
-/// The peer dies in silence, and an endpoint with the same reset key listens on the address: the next datagram is
-/// answered with a reset. Without the key the silence lasts for the whole idle timeout, as the control shows.
+/// The peer dies silently, and an endpoint with the same reset key listens on the address: the next datagram gets a
+/// reset. Without the key the silence lasts for the whole idle timeout, as the control shows.
 #[tokio::test]
 async fn a_peer_restarted_with_its_reset_key_is_noticed_long_before_the_idle_timeout() {
     let (two, _restarted) = after_a_restart_with(ResetKey::from_bytes([1; 64])).await;
@@ -219,7 +219,8 @@ async fn bulk_that_nobody_reads_delays_no_frame() {
     assert!(status.bulks_sent <= 16, "{} MiB were received without a reader", status.bulks_sent);
 }
 
-/// A transfer without room is refused after a while, so that the sender doesn't wait for ever.
+/// A transfer for which the receiver has no capacity is refused after a while, so that the sender doesn't wait for
+/// ever.
 #[tokio::test]
 async fn a_transfer_that_finds_no_capacity_is_refused_in_bounded_time() {
     let cluster = Cluster::new();

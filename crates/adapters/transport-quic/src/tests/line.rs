@@ -12,7 +12,7 @@ use crate::limits::QuicLimits;
 use crate::socket;
 use crate::tests::harness::loopback;
 
-/// An address from which datagrams reach `target` after `delay`; answers take as long.
+/// An address from which datagrams reach `target` after `delay`; replies take as long.
 pub(crate) fn far(target: SocketAddr, delay: Duration) -> SocketAddr {
     let front = open();
     let address = front.local_addr().unwrap();

@@ -1,4 +1,4 @@
-//! Refusal of lost keys, over loopback with certificates of a real authority.
+//! Refusal of revoked keys, over loopback with certificates of a real authority.
 
 use std::collections::BTreeSet;
 

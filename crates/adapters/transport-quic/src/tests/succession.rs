@@ -20,7 +20,7 @@ async fn meet(node: &Node, client: &Credentials) -> bool {
     let Ok(connection) = soon("a connection", ClientConnection::connect(&node.address(), client, CLUSTER)).await else {
         return false;
     };
-    // The node judges last, and says so over the connection.
+    // The node checks the certificate last, and reports the result over the connection.
     soon("an answer", connection.prove()).await.is_ok()
 }
 

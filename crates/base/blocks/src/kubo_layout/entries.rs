@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use crate::kubo_layout::names::{EXTENSION, LOST_AND_FOUND};
 use crate::kubo_layout::sharding::Sharding;
 
-/// The entries of a directory that may hold blocks, in no particular order and in constant memory. It ends after an error.
+/// The entries of a directory that may hold blocks, in no particular order and in constant memory. The iterator ends
+/// after an error.
 ///
 /// It skips `lost+found` and hidden entries: unfinished writes, snapshots of the volume, or the attributes that macOS copies.
 #[derive(Debug)]
@@ -24,7 +25,7 @@ enum DirectoryLevel {
 }
 
 impl Entries {
-    /// Lists the entries beside `SHARDING`, and that file too.
+    /// Lists the entries of the top-level `blocks` directory, including the `SHARDING` file.
     ///
     /// # Errors
     /// The directory can't be read.
@@ -35,7 +36,7 @@ impl Entries {
     /// Lists the entries of a shard directory that have the extension of a block's file.
     ///
     /// # Errors
-    /// `NotADirectory` for a file. Otherwise the directory can't be read, or a link leads nowhere.
+    /// `NotADirectory` for a file. Otherwise the directory can't be read, or a symbolic link is dangling.
     pub fn of_shard(shard: &Path) -> io::Result<Self> {
         Ok(Self { rest: Some(fs::read_dir(shard)?), level: DirectoryLevel::Shard })
     }
@@ -78,13 +79,13 @@ impl Entry {
         self.name().to_str().is_some_and(|name| sharding.is_shard(name))
     }
 
-    /// Whether the name ends like that of a block's file.
+    /// Whether the name has the extension of a block file.
     #[must_use]
     pub fn has_block_extension(&self) -> bool {
         self.name().as_encoded_bytes().ends_with(EXTENSION.as_bytes())
     }
 
-    /// The name without that extension; `None` if it has another one, or isn't UTF-8.
+    /// The name without the block file extension; `None` if it has another extension, or isn't UTF-8.
     #[must_use]
     pub fn key(&self) -> Option<&str> {
         self.name().to_str()?.strip_suffix(EXTENSION)

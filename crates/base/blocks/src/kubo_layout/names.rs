@@ -15,13 +15,13 @@ pub fn decode_key(key: &str) -> Option<Vec<u8>> {
     Base::Base32Upper.decode(key).ok()
 }
 
-/// Follows the key in the name of a block's file. Other files in a shard directory are unfinished writes.
+/// The extension that follows the key in a block's file name. Other files in a shard directory are unfinished writes.
 pub(crate) const EXTENSION: &str = ".data";
 /// The file with the shard function.
 pub const SHARDING: &str = "SHARDING";
 /// Kubo's description of the layout.
 pub const README: &str = "_README";
-/// The file with the label of a member.
+/// The file with the label of the member that owns the store.
 pub const OWNER: &str = "_OWNER";
 /// The directory that a file system may keep at the top of a volume.
 pub const LOST_AND_FOUND: &str = "lost+found";

@@ -8,7 +8,7 @@ use cid::Cid;
 
 use crate::kubo_layout::names::{EXTENSION, OWNER, README, SHARDING, encode_key};
 
-/// The function in a `SHARDING` file: which characters of a key name its directory.
+/// The shard function in a `SHARDING` file, which selects the characters of a key that name its shard directory.
 #[derive(Clone, Copy, Debug)]
 pub struct Sharding {
     function: ShardFunction,
@@ -36,7 +36,8 @@ impl Sharding {
         Some(Self { function, width: width.parse::<u8>().ok().filter(|width| *width != 0)?.into() })
     }
 
-    /// Whether `name` has the length and the alphabet of this function's directories, and belongs to no file.
+    /// Whether `name` has the length and the alphabet of this function's shard directories, and isn't the name of a
+    /// known file.
     #[must_use]
     pub(crate) fn is_shard(self, name: &str) -> bool {
         name.len() == self.width
@@ -69,7 +70,7 @@ pub struct BlockPaths {
     pub file: String,
 }
 
-/// The beginning of the file `SHARDING` in `root`, which is all of a valid one.
+/// Reads the start of the `SHARDING` file in `root`. A valid file is short enough to be read completely.
 ///
 /// # Errors
 /// The file can't be read.

@@ -1,4 +1,4 @@
-//! Sorts messages into groups for the lanes of the processor's vectors.
+//! Sorts messages into groups that are hashed together, one message per SIMD lane.
 
 use std::sync::LazyLock;
 
@@ -6,14 +6,14 @@ use crate::sha256::lanes::{ScalarHasher, SimdSupport};
 use crate::sha256::library::{self, Digest, knows_sha256};
 use crate::sha256::single;
 
-/// The digests of the messages, in order; `None` if this processor hashes one message after the other.
+/// The digests of the messages, in order; `None` if this processor hashes messages one at a time.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
     let scalar = if knows_sha256() { ScalarHasher::InHardware } else { ScalarHasher::InSoftware };
     LANES.map(|lanes| in_lanes(lanes, scalar, messages))
 }
 
 fn in_lanes(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
-    // A group takes as long as its longest message.
+    // Sort by length, because a group takes as long to hash as its longest message.
     let mut sorted: Vec<(usize, &[u8])> = messages.iter().copied().enumerate().collect();
     sorted.sort_by_key(|(_, message)| message.len());
     let mut digests = vec![[0; 32]; messages.len()];
@@ -37,17 +37,20 @@ fn of_group(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec
     }
 }
 
-/// The fastest lanes that compute correct digests; none if they can't beat the processor's SHA instructions.
+/// The fastest SIMD implementation that computes correct digests; `None` if none beats the processor's SHA
+/// instructions.
 static LANES: LazyLock<Option<SimdSupport>> = LazyLock::new(|| {
-    // `avx512fp16` marks Intel's servers since Sapphire Rapids, where sixteen lanes take half the time of these
-    // instructions. Earlier processors with both may split each wide operation in two. A debug build's lanes are slow.
+    // `avx512fp16` identifies Intel's server processors since Sapphire Rapids, where sixteen lanes take half the time
+    // of the SHA instructions. Earlier processors that have both may split each wide operation in two. In a debug build
+    // the SIMD code is slow.
     let beat_hardware = std::arch::is_x86_feature_detected!("avx512fp16") && !cfg!(debug_assertions);
     let may_pay = !knows_sha256() || beat_hardware;
     SimdSupport::available().find(|lanes| may_pay && are_correct(lanes.count(), |group| lanes.of_group(group)))
 });
 
-/// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks. Groups
-/// of half the lanes may take other code than full groups, and so may the blocks that all messages of a group have.
+/// Whether `of_group` computes correct digests for message lengths around SHA-256's block boundaries. Half-full groups
+/// may take a different code path than full groups, and so may the leading blocks up to the length of the shortest
+/// message.
 fn are_correct(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
     let bytes: Vec<u8> = (0..=u8::MAX).collect();
     let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];

@@ -1,6 +1,6 @@
 //! SHA-256 of one message with AVX-512, for processors without instructions for this hash.
 //!
-//! The rounds of a message follow each other, but two other parts can share instructions:
+//! The rounds of a message are sequential, but two other parts can be vectorized:
 //!
 //! - The message schedule doesn't depend on the state. So eight blocks get their schedules at once, each in a lane.
 //! - A round computes two new words, `e` and `a`, in nearly the same way. They are the two *halves* of a vector.
@@ -38,7 +38,8 @@ struct Avx512HashJob<'a> {
 /// `K[t] + W[t]` for each round `t` of eight blocks.
 type MessageSchedules = [[u32; 8]; 64];
 
-/// Six vectors, for `t` from -3 to 2. The half `e` counts in the first four vectors, and the half `a` in the last four.
+/// Six vectors, for `t` from -3 to 2. The half `e` is valid in the first four vectors, and the half `a` in the last
+/// four.
 type StateVectors = [__m128i; 6];
 
 impl WithSimd for Avx512HashJob<'_> {
@@ -73,7 +74,7 @@ fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut
     let mut words: [u32x8; 16] = cast(transposed(simd, |lane| blocks[lane]));
     let sixteens = schedules.as_chunks_mut::<16>().0.iter_mut().zip(&ROUNDS);
     for (number, (sums, constants)) in sixteens.enumerate() {
-        // Written out, so that all words stay in registers.
+        // Unrolled, so that all words stay in registers.
         macro_rules! rounds {
             ($($round:literal)*) => {
                 if 0 < number {
@@ -86,7 +87,7 @@ fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut
     }
 }
 
-/// The state after the block whose schedule stands in `lane`.
+/// The state after the block whose schedule is in `lane`.
 #[inline(always)]
 fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: usize) -> StateVectors {
     let [fourth, third, second, first, with_b, with_a] = state;

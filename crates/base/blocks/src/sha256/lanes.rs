@@ -25,12 +25,12 @@ pub(crate) enum SimdSupport {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ScalarHasher {
     InSoftware,
-    /// With SHA instructions.
+    /// With the processor's SHA instructions.
     InHardware,
 }
 
 impl SimdSupport {
-    /// The kinds that this processor has, the fastest first.
+    /// The instruction sets that this processor supports, the fastest first.
     pub(crate) fn available() -> impl Iterator<Item = Self> {
         [V4::try_new().map(Self::Avx512), V3::try_new().map(Self::Avx2)].into_iter().flatten()
     }
@@ -43,8 +43,8 @@ impl SimdSupport {
         }
     }
 
-    /// Whether the messages take less time as a group than one after the other. A group takes as long as its longest
-    /// message does in a lane, which is longer than hashing that message alone.
+    /// Whether hashing the messages as a group is faster than hashing them one at a time. A group takes as long as its
+    /// longest message takes in a lane, which is slower than hashing that message alone.
     pub(crate) fn pays(self, messages: &[&[u8]], scalar: ScalarHasher) -> bool {
         let lengths = || messages.iter().map(|message| message.len());
         let longest = lengths().max().unwrap_or(0);
@@ -71,7 +71,7 @@ impl SimdSupport {
     }
 }
 
-/// Messages to be hashed in `vectors`, with all instructions that the caller of [`WithSimd`] enables.
+/// A group of messages to hash in `vectors`, using all instructions that the caller of [`WithSimd`] enables.
 struct MessageGroup<'a, S> {
     vectors: S,
     avx2: V3,
@@ -104,7 +104,8 @@ impl<S: Simd> WithSimd for MessageGroup<'_, S> {
             self.messages.iter().map(|message| PaddedMessage::new(message)).collect();
         let zero = simd.splat_u32s(0);
         let mut state = STATE.map(|word| simd.splat_u32s(word));
-        // Up to the end of the shortest message, no lane needs a check of its own. Idle lanes repeat the first message.
+        // Up to the end of the shortest message, no lane needs to check for the end of its message. Idle lanes repeat
+        // the first message.
         let wholes: [&[MessageBlock]; V4::U32_LANES] =
             from_fn(|lane| messages.get(lane).or(messages.first()).map_or(&[][..], |message| message.whole));
         let shared = wholes.iter().map(|whole| whole.len()).min().unwrap_or(0);
@@ -148,7 +149,7 @@ fn compress<S: Simd>(simd: S, state: [S::u32s; 8], mut words: [S::u32s; 16]) -> 
     let xor = |one, two, three| simd.xor_u32s(simd.xor_u32s(one, two), three);
     let rotate = |word, by| rotate(simd, word, by);
     let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = state;
-    // Written out, so that all words stay in registers.
+    // Unrolled, so that all words stay in registers.
     macro_rules! rounds {
         ($is_first:literal, $constants:expr; $($round:literal)*) => {$(
             if !$is_first {

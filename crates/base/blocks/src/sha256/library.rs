@@ -1,4 +1,4 @@
-//! SHA-256 of one message by `ring`, which uses the processor's instructions for this hash if there are any.
+//! SHA-256 of one message using `ring`, which uses the processor's SHA instructions if it has them.
 
 use ring::digest::{SHA256, digest};
 

@@ -1,4 +1,4 @@
-//! Chooses the code for a single message.
+//! Selects the SHA-256 implementation for a single message.
 
 use std::sync::LazyLock;
 
@@ -20,13 +20,15 @@ pub(crate) fn of(message: &[u8]) -> Digest {
 /// A shorter message would leave most lanes of the schedule idle.
 const HALVES_BYTES_MIN: usize = 512;
 
-/// AVX-512, if that code is correct and the fastest here. In a debug build, only the library's assembly code is fast.
+/// The AVX-512 implementation, if it is correct and the fastest on this processor. In a debug build, only `ring`'s
+/// assembly code is fast.
 static HALVES: LazyLock<Option<V4>> = LazyLock::new(|| {
     let is_fastest = !knows_sha256() && !cfg!(debug_assertions);
     V4::try_new().filter(|avx512| is_fastest && is_correct(|message| halves::of(*avx512, message)))
 });
 
-/// Whether `of` computes correct digests for lengths around the borders of a block, and of a schedule's eight blocks.
+/// Whether `of` computes correct digests for lengths around the boundaries of one block, and of the eight blocks that
+/// are scheduled together.
 fn is_correct(of: impl Fn(&[u8]) -> Digest) -> bool {
     let is_right = |length| {
         let message: Vec<u8> = (0..251).cycle().take(length).collect();

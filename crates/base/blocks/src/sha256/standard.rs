@@ -6,7 +6,7 @@ use pulp::Simd;
 use pulp::bytemuck::cast;
 use pulp::x86::V3;
 
-/// A message in blocks. The last one or two hold the end of the message, the padding and the length.
+/// A message split into SHA-256 blocks. The last one or two hold the end of the message, the padding and the length.
 pub(super) struct PaddedMessage<'a> {
     pub(super) whole: &'a [MessageBlock],
     end: [MessageBlock; 2],
@@ -66,7 +66,7 @@ pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a MessageBlock
     words
 }
 
-/// The message schedule's word for `round`. The sixteen words before it stand at their rounds modulo 16.
+/// The message schedule's word for `round`. `words` holds the previous sixteen words, indexed by round modulo 16.
 #[inline(always)]
 pub(super) fn next_word<S: Simd>(simd: S, words: &[S::u32s; 16], round: usize) -> S::u32s {
     let early = words[(round + 1) % 16];

@@ -66,7 +66,7 @@ pub fn kill_and_check(
     let mut acknowledged = BTreeMap::new();
     let mut survived = CrashTestReport::default();
     for round in 0..rounds {
-        // Kills hit a child's first moments as well as its steady work.
+        // Vary the moment of the kill, so that it hits both a child's startup and its steady state.
         let lines = 1 + (round * 37) % 211;
         run_until(child(round), lines, &mut acknowledged).map_err(|error| broken(round, &error))?;
         survived.kills += 1;
@@ -104,7 +104,7 @@ fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, 
     let mut heard = 0;
     let mut line = String::new();
     let mut output = BufReader::new(output);
-    // A line without its end was cut by the kill, and perhaps its number too.
+    // A line without a newline was truncated by the kill, and its number may be incomplete.
     while output.read_line(&mut line)? > 0 && line.ends_with('\n') {
         if let Some((n, last_report)) = parse(line.trim_end()) {
             acknowledged.insert(n, last_report);
@@ -132,7 +132,7 @@ fn parse(line: &str) -> Option<(u64, LastChildReport)> {
 
 fn say(line: &str) {
     let mut output = io::stdout().lock();
-    // An error only means that the parent has stopped reading: the kill is on its way.
+    // An error only means that the parent has stopped reading: it is about to kill this process.
     let _ = writeln!(output, "{line}").and_then(|()| output.flush());
 }
 

@@ -13,7 +13,7 @@ use crate::{
     VouchedBlock, VouchedStore, WriteError,
 };
 
-/// A memory store that survives its handle, with injected faults and mistakes.
+/// A memory store that survives its handle, with injected faults and bugs.
 struct Remembering {
     faults: FaultConfig,
     mutation: Mutation,

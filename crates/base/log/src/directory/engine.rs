@@ -13,11 +13,11 @@ pub enum Engine {
 impl Engine {
     /// The name of redb's database.
     pub const REDB_DATABASE: &str = "log.redb";
-    /// The end of the name of each segment of a file log.
+    /// The file name suffix of the segments of a file log.
     pub const SEGMENT_SUFFIX: &str = ".segment";
     /// The file that `blockraft-log-rocksdb` locks.
     pub(crate) const ROCKSDB_LOCK: &str = "LOCK";
-    /// The first bytes of that engine's version record.
+    /// The first bytes of the version record of `blockraft-log-rocksdb`.
     pub(crate) const ROCKSDB_RECORD_START: &[u8] = b"brlogdir";
     const ROCKSDB_WATERMARK_PREFIX: &str = "watermark-";
 

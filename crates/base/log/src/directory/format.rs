@@ -42,12 +42,12 @@ pub fn open_format<E>(
     if latest < found {
         return Err(OpenRefusal::Newer { found });
     }
-    // At every start, since the process that renamed the file may have been killed before this sync.
+    // Sync at every start, since the process that renamed the file may have been killed before this sync.
     volume.sync()?;
     Ok(Ok(found))
 }
 
-/// The refusal of a directory with the files `names`, none of which is the version record of any engine.
+/// The error for a directory that contains the files `names`, but no engine's version record.
 fn without_record(names: &[String], defect: &str) -> OpenRefusal {
     if names.iter().any(|name| Engine::is_log_file(name)) {
         OpenRefusal::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
@@ -58,7 +58,8 @@ fn without_record(names: &[String], defect: &str) -> OpenRefusal {
 
 /// Raises the format version durably. From then on, releases that don't know it refuse the log.
 pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Result<()> {
-    // Not `UNFINISHED`: beside that file, a log that has lost `FORMAT` would be created again.
+    // The temporary name isn't `UNFINISHED`: if that file were left over, a log that has lost `FORMAT` would be created
+    // again.
     volume.create(RAISED, record(engine, version).as_bytes())?;
     volume.rename(RAISED, FORMAT)?;
     volume.sync()
@@ -79,7 +80,7 @@ pub enum OpenRefusal {
     },
     /// The log is corrupt, or has lost its version record or acknowledged writes.
     Damaged(Cause),
-    /// The file system refused.
+    /// A file system operation failed.
     Io(io::Error),
 }
 
@@ -93,7 +94,8 @@ fn record(engine: Engine, version: u32) -> String {
     format!("{}{version}\n", engine.prefix())
 }
 
-/// Whether another engine of this project wrote the record. One that nobody can read is damaged instead.
+/// Whether another engine of this project wrote the record. A record that no engine recognizes counts as damaged
+/// instead.
 pub(crate) fn is_of_other_engine(engine: Engine, record: &[u8]) -> bool {
     let is_of = |other| other != engine && version(other, record).is_some();
     record.starts_with(Engine::ROCKSDB_RECORD_START) || is_of(Engine::File) || is_of(Engine::Redb)

@@ -1,4 +1,4 @@
-//! A locked directory of the operating system, and its files.
+//! A locked directory in the real file system, and its files.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice, Read, Write};
@@ -12,7 +12,7 @@ use crate::directory::volume::{Volume, VolumeFile};
 /// A log's directory. Dropping it releases the lock.
 #[derive(Debug)]
 pub struct Directory {
-    /// On Unix, where `lock` is the directory itself.
+    /// Only on Unix, where `lock` is the directory itself.
     lock_file: Option<LockFile>,
     lock: File,
     _data: DataPath,
@@ -20,7 +20,8 @@ pub struct Directory {
     reconcile: ReconcileFn,
 }
 
-/// `reconcile` of `blockraft-page-cache` for a whole file. That crate is on the same layer, so the engines pass it in.
+/// `reconcile` of `blockraft-page-cache` for a whole file. The engines pass it in, so that this crate needn't depend on
+/// that one.
 pub type ReconcileFn = fn(&File) -> io::Result<()>;
 
 impl Directory {
@@ -38,7 +39,7 @@ impl Directory {
         if cfg!(unix) {
             directory.lock_file = LockFile::exclusive(&path.join(LOCK)).map_err(refusal)?;
         }
-        // At every start, since the process that created the directory may have been killed before this sync.
+        // Sync at every start, since the process that created the directory may have been killed before this sync.
         sync_directory(&path.join(".."))?;
         Ok(directory)
     }
@@ -47,7 +48,8 @@ impl Directory {
 impl Drop for Directory {
     fn drop(&mut self) {
         self.lock_file = None;
-        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        // Unlock explicitly: a child process that is just starting holds a copy of the file descriptor, and would keep
+        // the lock.
         let _ = self.lock.unlock();
     }
 }

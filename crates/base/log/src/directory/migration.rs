@@ -35,7 +35,7 @@ pub fn open_or_migrate<Old: LogStore, New: LogStore>(
         migrate(&old, path, engine, &open).map_err(MigrationError::Copy)?;
     }
     let log = open(path)?;
-    // At every start, since an earlier one may have been killed after the commit point.
+    // Clean up at every start, since an earlier process may have been killed after the commit point.
     remove_all(path, |name| name == STAGING || engine.is_foreign(name))?;
     Ok(log)
 }

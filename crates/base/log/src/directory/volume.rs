@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
 
-/// The files in one directory. A change of a name is durable only after [`sync`](Self::sync).
+/// The files in one directory. Creating, renaming or removing a file is durable only after [`sync`](Self::sync).
 pub trait Volume: Debug + Send + Sync {
     /// The names of all files and subdirectories.
     fn names(&self) -> io::Result<Vec<String>>;
@@ -23,7 +23,7 @@ pub trait Volume: Debug + Send + Sync {
     /// Deletes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes the names durable.
+    /// Syncs the directory, which makes its entries durable.
     fn sync(&self) -> io::Result<()>;
 }
 

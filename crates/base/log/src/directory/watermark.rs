@@ -44,7 +44,7 @@ impl Watermark {
             let loss = format!("{} transactions were acknowledged, but only {found} are left", self.writes);
             return Err(OpenRefusal::Damaged(loss.into()));
         }
-        // The member will rely on all that it finds, acknowledged or not.
+        // The member will rely on every write that it finds, acknowledged or not.
         self.raise(found, SyncUrgency::Now)?;
         Ok(())
     }
@@ -75,5 +75,5 @@ fn encode(writes: u64) -> Vec<u8> {
     [number.as_slice(), BodyDigest::of(&number).as_bytes()].concat()
 }
 
-/// The watermark is synced at least once in so many writes.
+/// The maximum number of writes between two syncs of the watermark.
 const LAG_MAX: u64 = 32;

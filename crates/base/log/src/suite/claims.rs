@@ -1,4 +1,4 @@
-//! The claims of the interface, one function each.
+//! The checks of the interface's requirements ("claims"), one function each.
 
 use blockraft_types::{EntryKind, HardState, LogIndex, LostTail, NodeId, PersistNumber, Position, Term};
 
@@ -467,7 +467,8 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     left.hard_state = model.hard_state;
     left.lost_tail = Some(LostTail { term: Term(7), index: LogIndex(10) });
 
-    // Entries of terms that the member has been in prove nothing, however many, nor does another restart.
+    // The loss is still reported after another restart, and after any number of entries from terms that the member had
+    // already seen.
     let mut store = directory.open();
     left.check(store.as_ref())?;
     left.fill(store.as_mut(), 7, 9)?;
@@ -493,7 +494,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     later.fill(store.as_mut(), 8, 2)?;
     drop(store);
 
-    // The tail is lost again, and a snapshot ends the loss.
+    // Lose the tail again. This time, installing a snapshot clears the loss.
     directory.lose_tail();
     let mut store = directory.open();
     let index = later.last().position.index;
@@ -508,7 +509,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     later.check(directory.open().as_ref())
 }
 
-/// A batch with `count` more commands of the author's last term.
+/// A batch with `count` more commands of the model's last term.
 fn filled(model: &mut ModelLog, count: u64) -> Batch {
     let mut batch = model.batch();
     let term = model.last().position.term.0.max(1);
@@ -518,7 +519,7 @@ fn filled(model: &mut ModelLog, count: u64) -> Batch {
     batch
 }
 
-/// A place in another log.
+/// An anchor from a different log.
 fn elsewhere() -> Anchor {
     let chain = blockraft_types::ChainDigest::from_bytes([0x5A; 16]);
     Anchor { position: Position { term: Term(30), index: LogIndex(1_000) }, chain }

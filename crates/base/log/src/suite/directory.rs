@@ -1,8 +1,8 @@
-//! The place where the suite opens a store, again and again.
+//! The location at which the suite opens and reopens a store.
 
 use crate::store::LogStore;
 
-/// A place that holds a log while no process has the log open: a temporary directory, a simulated disk.
+/// A location that keeps a log while no process has it open, such as a temporary directory or a simulated disk.
 pub trait Directory {
     /// Opens the log like a starting process; empty at first.
     ///
@@ -17,7 +17,8 @@ pub trait Directory {
     /// Remembers the data on the disk, while no store is open.
     fn remember(&self) {}
 
-    /// Returns to the entries remembered last, while no store is open, like a disk that has lied about its syncs since.
+    /// Reverts to the entries of the last `remember` call, like a disk that has ignored all syncs since then. Called
+    /// while no store is open.
     ///
     /// Data that a store keeps beside the entries, in order to notice such a loss, stays as it is.
     fn lose_tail(&self) -> TailLoss {
@@ -25,12 +26,12 @@ pub trait Directory {
     }
 }
 
-/// Whether the end of a log could be lost.
+/// Whether a directory can simulate the loss of a log's last entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TailLoss {
-    /// The end is lost.
+    /// The last entries were lost.
     Done,
-    /// The end can't be lost: the suite doesn't check how a store reports a loss.
+    /// The loss can't be simulated, so the suite doesn't check how the store reports one.
     Impossible,
 }
 
@@ -39,6 +40,6 @@ pub enum TailLoss {
 pub enum PowerCut {
     /// The power was cut.
     Done,
-    /// The power can't be cut: claims about durability are checked only by opening the store again.
+    /// The power can't be cut: durability is checked only by opening the store again.
     Impossible,
 }

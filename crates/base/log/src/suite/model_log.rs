@@ -38,7 +38,7 @@ impl ModelLog {
         }
     }
 
-    /// Makes the group in `store`.
+    /// Creates the group in `store`, and returns its model.
     pub(super) fn born(group: u32, store: &mut dyn LogStore) -> Result<Self, String> {
         let model = Self::new(group);
         ok("create_group", store.create_group(model.group, model.anchor))?;
@@ -175,7 +175,7 @@ impl ModelLog {
     }
 }
 
-/// The value, or the name of the failed call and the error.
+/// Returns the value, or an error message that names the failed call.
 pub(super) fn ok<T, E: Debug>(call: &str, result: Result<T, E>) -> Result<T, String> {
     result.map_err(|error| format!("{call} failed: {error:?}"))
 }

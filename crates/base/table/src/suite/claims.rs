@@ -1,4 +1,4 @@
-//! The claims of the `Table` trait, with their checks.
+//! The checks of the `Table` trait's requirements ("claims").
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -253,7 +253,7 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
 struct TestRng(SplitMix64);
 
 impl TestRng {
-    /// A number below the small number `bound`.
+    /// A number below the given limit, which must be small.
     fn below(&mut self, bound: u64) -> usize {
         (self.0.next_u64() % bound) as usize
     }

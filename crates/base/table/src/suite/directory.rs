@@ -2,7 +2,7 @@
 
 use crate::table::Table;
 
-/// A place for a table while no process has the table open, such as a temporary directory or a simulated disk.
+/// A location that keeps a table while no process has it open, such as a temporary directory or a simulated disk.
 pub trait Directory {
     /// Opens the table as a newly started process would; empty at first. The suite drops a table before opening the
     /// next.

@@ -19,7 +19,7 @@ use crate::transport::{Incoming, Transport};
 
 /// A [`Transport`] inside the process; dropping it disconnects the node, as a crash would.
 ///
-/// A bulk transfer waits for room at the receiver, without a time limit.
+/// A bulk transfer waits for buffer space at the receiver, without a time limit.
 #[derive(Debug)]
 pub struct Endpoint {
     wiring: SharedNetworkState,
@@ -85,7 +85,7 @@ impl Transport for Endpoint {
         true
     }
 
-    /// The two ends belong to the same program.
+    /// Both ends run in the same program, so they speak the same version.
     fn wire_version(&self, _peer: NodeId) -> u16 {
         u16::MAX
     }
@@ -101,7 +101,7 @@ impl Drop for Endpoint {
     }
 }
 
-/// A transfer on its way; dropping it subtracts the bytes from the status.
+/// A transfer in flight. Dropping it subtracts its bytes from the peer's status.
 struct InFlightTransfer<'a> {
     endpoint: &'a Endpoint,
     target: NodeId,
@@ -121,7 +121,7 @@ impl<'a> InFlightTransfer<'a> {
         Ok(Self { endpoint, target, bytes, route })
     }
 
-    /// Room at the receiver, or `None` when the link ends first.
+    /// Waits for buffer space at the receiver; `None` if the link ends first.
     async fn land(&self, bytes: usize) -> Option<BulkSlot> {
         self.route.ended.run_until_cancelled(self.route.budget.admit(bytes)).await
     }
@@ -134,8 +134,8 @@ impl Drop for InFlightTransfer<'_> {
     }
 }
 
-/// Bytes of frames from a peer that may wait for the consumer; beyond, `send` answers `QueueFull`.
+/// The maximum bytes of a peer's frames that may wait for the consumer. Beyond this, `send` returns `QueueFull`.
 const CONTROL_BYTES_MAX: u32 = 8 << 20;
 
-/// Bytes of transfers from a peer that may wait for the consumer; beyond, `bulk` waits.
+/// The maximum bytes of a peer's transfers that may wait for the consumer. Beyond this, `bulk` waits.
 const BULK_BYTES_MAX: u32 = 16 << 20;

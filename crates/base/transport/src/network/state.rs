@@ -17,11 +17,11 @@ use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::send::SendError;
 use crate::status::PeerStatus;
 
-/// A switchboard shared by a network and its endpoints.
+/// The network's state, shared by the network and its endpoints.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedNetworkState(Arc<Mutex<NetworkState>>);
 
-// Each change leaves the state whole, so it may be used after a panic.
+// Each change leaves the state consistent, so it may be used after a panic.
 impl UnwindSafe for SharedNetworkState {}
 impl RefUnwindSafe for SharedNetworkState {}
 
@@ -41,7 +41,7 @@ pub(crate) struct EndpointReceivers {
     pub(crate) bulk: BulkInbox,
 }
 
-/// The number of an endpoint in the network, which prevents an endpoint from acting for its successor.
+/// Identifies an endpoint in the network, so that a replaced endpoint can't act for the new endpoint of the same node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EndpointId(u64);
 
@@ -60,7 +60,8 @@ struct AttachedEndpoint {
     receivers: Arc<EndpointReceivers>,
     policy: Option<Arc<dyn IdentityPolicy>>,
     ports: BTreeMap<NodeId, PeerPort>,
-    /// The peers that refused the last dial as removed. The network has no clock, so each send dials them again.
+    /// The peers that refused the last dial because this node was removed. The network has no clock, so each send dials
+    /// them again.
     removed_by: BTreeSet<NodeId>,
 }
 

@@ -81,7 +81,7 @@ pub async fn a_transfer_for_nobody_fails_at_once(fixture: &impl Fixture) {
     }
 }
 
-/// The sender offers twice the bound, and the receiver takes no transfers: at most the bound arrives, three hundred
+/// The sender offers twice the limit, and the receiver takes no transfers. At most the limit arrives, three hundred
 /// frames make their round trips meanwhile, and the lane works again as soon as transfers are taken.
 pub async fn an_unread_bulk_lane_is_bounded_and_delays_no_frame(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
@@ -104,7 +104,7 @@ pub async fn an_unread_bulk_lane_is_bounded_and_delays_no_frame(fixture: &impl F
     recovers(fixture, &one, &two).await;
 }
 
-/// Peer 1 takes no transfers; transfers from peer 2 to peer 3 go on.
+/// Peer 1 takes no transfers; transfers from peer 2 to peer 3 continue.
 pub async fn an_unread_bulk_lane_costs_other_peers_nothing(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let three = fixture.start(peer(3, 1)).await;
@@ -158,7 +158,7 @@ pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back
 
 type BoxFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-/// Sends twice the unread bound and counts the received bytes; ends only when all transfers were received.
+/// Sends twice the limit of unread bytes and counts the received bytes; returns only when all transfers were received.
 async fn flood(fixture: &impl Fixture, source: &Started, target: NodeId, received_bytes: &AtomicUsize) {
     let transfers = 2 * fixture.bulk_unread_bytes_max() / (1 << 20);
     let mut tasks: Vec<BoxFuture<'_>> = Vec::new();
@@ -216,8 +216,8 @@ async fn drop_after_polls<T>(polls: usize, future: impl Future<Output = T>) {
 }
 
 fn patterned(number: usize, body_bytes: usize) -> Bulk {
-    // A prime period, so that no two pieces of a datagram's or a page's size are alike; copied, because a check must
-    // not keep a transport's only thread busy for as long as computing each byte would.
+    // The period is prime, so that no two datagram-sized or page-sized pieces are equal. It is copied, because
+    // computing each byte would keep a transport's only thread busy for too long.
     let period: Vec<u8> = (0..251).map(|at| (at + number) as u8).collect();
     let mut body = period.repeat(body_bytes.div_ceil(period.len()));
     body.truncate(body_bytes);

@@ -136,7 +136,7 @@ pub async fn a_transfer_under_way_fails_when_its_peer_closes(fixture: &impl Fixt
     assert!(gone.contains(&error), "found {error:?}");
 }
 
-/// All methods answer after a close, even a second close, with unread frames and transfers left behind.
+/// All methods return after a close, even a second close, with unread frames and transfers left behind.
 pub async fn closing_is_prompt_and_final(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     for _ in 0..10 {

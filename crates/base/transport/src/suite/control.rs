@@ -102,5 +102,5 @@ async fn drop_after_one_poll<T>(future: impl Future<Output = T>) {
     assert!(pending, "nothing was sent yet");
 }
 
-/// 128 MiB in frames of 64 KiB: far beyond any reasonable bound of a queue.
+/// 128 MiB in frames of 64 KiB: far beyond any reasonable queue limit.
 const FLOOD_FRAMES_MAX: u32 = 2_048;

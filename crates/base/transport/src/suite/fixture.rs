@@ -24,10 +24,10 @@ pub trait Fixture: Send + Sync {
         None
     }
 
-    /// Waits; the suite has no clock.
+    /// Sleeps. The suite has no clock of its own.
     async fn sleep(&self, time: Duration);
 
-    /// Limit of the received bytes of a peer's transfers while `receive_bulk` isn't called.
+    /// The most bytes of a peer's transfers that the transport receives while `receive_bulk` isn't called.
     fn bulk_unread_bytes_max(&self) -> usize {
         32 << 20
     }

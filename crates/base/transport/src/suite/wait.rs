@@ -18,7 +18,7 @@ pub(crate) fn peer(id: u64, boot: u64) -> Peer {
     Peer { node: NodeId(id), incarnation: Incarnation::from_bytes([id as u8; 16]), boot: BootNonce(boot) }
 }
 
-/// Starts peers 1 and 2, and lets 2 dial 1. The `Connected` of both sides is taken already.
+/// Starts peers 1 and 2, and lets 2 dial 1. Consumes the `Connected` event on both sides.
 pub(crate) async fn connected_pair(fixture: &impl Fixture) -> (Started, Started) {
     let one = fixture.start(peer(1, 1)).await;
     let two = fixture.start(peer(2, 1)).await;
@@ -55,7 +55,7 @@ pub(crate) async fn within<T>(fixture: &impl Fixture, expected: &str, future: im
     value.unwrap_or_else(|| panic!("expected within {TEST_TIMEOUT:?}: {expected}"))
 }
 
-/// The future's value, or `None` when `limit` is over first.
+/// The future's value, or `None` if `limit` completes first.
 pub(crate) async fn race<T>(future: impl Future<Output = T>, limit: impl Future<Output = ()>) -> Option<T> {
     let mut future = pin!(future);
     let mut limit = pin!(limit);
@@ -68,7 +68,7 @@ pub(crate) async fn race<T>(future: impl Future<Output = T>, limit: impl Future<
     .await
 }
 
-/// Runs tasks side by side, to the end of all.
+/// Runs tasks concurrently until all have finished.
 pub(crate) async fn all<'a>(tasks: impl IntoIterator<Item = Pin<Box<dyn Future<Output = ()> + Send + 'a>>>) {
     let mut running: Vec<_> = tasks.into_iter().collect();
     poll_fn(|context| {

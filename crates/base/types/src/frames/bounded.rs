@@ -1,4 +1,4 @@
-//! Collections with a bound on their length, enforced while decoding.
+//! Collections with a length limit that is enforced while decoding.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;

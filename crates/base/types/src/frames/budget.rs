@@ -1,4 +1,4 @@
-//! The memory budget for decoding a frame: four times the frame's bytes and 64 KiB.
+//! The memory budget for decoding a frame: four times the frame's bytes plus 64 KiB.
 //!
 //! Some decoded types are many times larger than their shortest encoding. Without a budget, a peer could make a node
 //! allocate a multiple of the bytes sent.
@@ -6,7 +6,7 @@
 use crate::frames::frame::DecodeError;
 use crate::frames::kind::FrameKind;
 
-/// The rest of a frame's budget.
+/// The remaining memory budget for decoding a frame.
 #[derive(Debug)]
 pub(crate) struct FrameBudget {
     kind: FrameKind,

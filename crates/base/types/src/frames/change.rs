@@ -1,4 +1,4 @@
-//! The encoding of a change of members, with bounded lengths.
+//! The encoding of a membership change, with bounded lengths.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,7 +17,7 @@ pub enum WireChange {
     AddLearner {
         node: NodeId,
         incarnation: Incarnation,
-        /// Empty for none.
+        /// Empty if there is no address.
         #[serde(deserialize_with = "bounded::text::<_, ADDRESS_BYTES_MAX>")]
         address: String,
     },

@@ -1,4 +1,4 @@
-//! The frame of every message: prelude, postcard header, raw bodies.
+//! The framing of every message: prelude, postcard header, raw bodies.
 //!
 //! ```text
 //!  0        2      3         4                8              12
@@ -55,7 +55,7 @@ pub enum EncodeError {
         /// How large the bodies are together.
         body_bytes: u64,
     },
-    /// More elements than the receiver would take.
+    /// The message has more elements than a receiver accepts.
     #[error("{found} {what} in one frame, at most {max} are allowed")]
     TooMany {
         /// The kind of element.
@@ -65,7 +65,7 @@ pub enum EncodeError {
         /// How many are allowed.
         max: u64,
     },
-    /// No reader would accept the frame: decoding takes more than 4 times its size and 64 KiB.
+    /// No reader would accept the frame: decoding it would need more memory than 4 times its size plus 64 KiB.
     #[error("decoding {frame_bytes} bytes of a {kind} frame would take more than 4 times their memory and 64 KiB")]
     Memory {
         /// The kind of the frame.
@@ -79,7 +79,7 @@ pub enum EncodeError {
         /// The kind of the frame.
         kind: FrameKind,
     },
-    /// The value refused to be serialised.
+    /// The header value couldn't be serialised.
     #[error("serialising the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
@@ -90,7 +90,7 @@ pub enum EncodeError {
     },
 }
 
-/// Why bytes are not the expected frame: a fault of the sender or of the network, or another version.
+/// Why bytes can't be decoded as the expected frame. The cause is a faulty sender or network, or a different version.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeError {
@@ -102,10 +102,10 @@ pub enum DecodeError {
         /// How many bytes were given.
         found: u64,
     },
-    /// The bytes are no frame of blockraft.
+    /// The bytes don't start with the magic number of a blockraft frame.
     #[error("the frame starts with {found:02x?}, which is not blockraft's magic")]
     Magic {
-        /// The bytes in place of the magic.
+        /// The bytes found instead of the magic number.
         found: [u8; 2],
     },
     /// The kind is unknown to this release.
@@ -114,7 +114,7 @@ pub enum DecodeError {
         /// The number of the kind.
         found: u8,
     },
-    /// A known kind, at the wrong place.
+    /// The frame is of a known kind, but not of the expected one.
     #[error("expected a {expected} frame and got a {found} frame")]
     WrongKind {
         /// The expected kind.
@@ -137,9 +137,9 @@ pub enum DecodeError {
     TooLarge {
         /// The kind of the frame.
         kind: FrameKind,
-        /// The announced header.
+        /// The announced length of the header.
         header_bytes: u32,
-        /// The announced bodies.
+        /// The announced total length of the bodies.
         body_bytes: u32,
     },
     /// More bytes than the prelude announces.
@@ -159,7 +159,7 @@ pub enum DecodeError {
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
-    /// The header has bytes behind its value.
+    /// The header has trailing bytes after its value.
     #[error("{bytes} trailing bytes after the value in the header of a {kind} frame")]
     HeaderTrailing {
         /// The kind of the frame.
@@ -194,7 +194,7 @@ pub enum DecodeError {
 }
 
 impl Frame {
-    /// The bytes of the whole frame.
+    /// The length of the whole frame in bytes.
     #[must_use]
     pub fn frame_bytes(&self) -> usize {
         self.head.len() + self.bodies.iter().map(Bytes::len).sum::<usize>()
@@ -268,7 +268,7 @@ impl Prelude {
         self.body_bytes
     }
 
-    /// The bytes of the whole frame.
+    /// The length of the whole frame in bytes.
     #[must_use]
     pub(crate) const fn frame_bytes(&self) -> u64 {
         PRELUDE_BYTES as u64 + self.header_bytes as u64 + self.body_bytes as u64
@@ -320,7 +320,7 @@ pub fn decode<T: DeserializeOwned>(kind: FrameKind, frame: Bytes) -> Result<(T, 
 /// Nothing is copied, so a transport that carries two parts never needs to join those of a [`Frame`].
 ///
 /// # Errors
-/// As [`decode`]; the cut must be exactly behind the header.
+/// As [`decode`]; `head` must end exactly where the header ends.
 pub fn decode_parts<T: DeserializeOwned>(kind: FrameKind, head: Bytes, tail: Bytes) -> Result<(T, Bytes), DecodeError> {
     let opened = open_parts(kind, head, tail)?;
     let mut reader = HeaderReader::new(&opened.header);
@@ -388,7 +388,7 @@ pub(crate) fn end_of_header(kind: FrameKind, reader: &HeaderReader<'_>) -> Resul
     }
 }
 
-/// A writer with room for the prelude.
+/// A header writer that leaves space for the prelude.
 pub(crate) fn header_writer() -> HeaderWriter {
     HeaderWriter::behind(vec![0; PRELUDE_BYTES])
 }
@@ -408,7 +408,7 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
     Ok(Frame { head: head.into(), bodies })
 }
 
-/// Refuses to write more elements than a reader takes.
+/// Refuses to write more elements than a reader accepts.
 pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
     if found > max {
         return Err(EncodeError::TooMany { what, found: found as u64, max: max as u64 });
@@ -422,7 +422,7 @@ fn fits(limits: FrameLimits, header_bytes: u64, body_bytes: u64) -> bool {
         && PRELUDE_BYTES as u64 + header_bytes + body_bytes <= limits.frame_bytes_max.into()
 }
 
-/// The bytes before a frame's header.
+/// The length of the prelude, which precedes a frame's header.
 pub const PRELUDE_BYTES: usize = 12;
 
 const MAGIC: [u8; 2] = *b"bR";

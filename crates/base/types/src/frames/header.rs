@@ -1,6 +1,6 @@
-//! Postcard headers, read without trust in the lengths that a sender claims.
+//! Reads and writes postcard headers, without trusting the lengths that a sender claims.
 //!
-//! Serde reserves room for a sequence by the length in the input, up to 1 MiB at a time. The reader withholds the
+//! Serde preallocates a sequence according to the length in the input, up to 1 MiB at a time. The reader withholds the
 //! length from serde, so a collection grows only with the elements that really arrive.
 
 use alloc::vec::Vec;
@@ -42,7 +42,7 @@ pub(crate) struct HeaderWriter {
 }
 
 impl HeaderWriter {
-    /// Starts behind the content of `bytes`.
+    /// Creates a writer that appends to `bytes`.
     pub(crate) const fn behind(bytes: Vec<u8>) -> Self {
         Self { bytes }
     }
@@ -76,8 +76,7 @@ impl<'de> Flavor<'de> for UnsizedReader<'de> {
         Ok(first)
     }
 
-    /// Zero makes postcard withhold a sequence's claimed length from serde. The hint has no other use than reserving
-    /// room.
+    /// Zero makes postcard withhold a sequence's claimed length from serde. The hint is used only for preallocation.
     fn size_hint(&self) -> Option<usize> {
         Some(0)
     }

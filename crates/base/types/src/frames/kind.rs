@@ -7,7 +7,7 @@ use core::fmt;
 pub enum FrameKind {
     /// Messages of consensus between two members, of one or of many groups: see [`raft`](crate::frames::raft).
     Raft,
-    /// Questions between nodes outside of consensus: see [`node`](crate::frames::node).
+    /// Requests and responses between nodes outside of consensus: see [`node`](crate::frames::node).
     Node,
     /// A request of a client to a node.
     ClientRequest,
@@ -31,7 +31,7 @@ pub struct FrameLimits {
 /// The most bytes of a frame on the control lane: 4 MiB of entries, and 64 KiB for the other fields.
 pub const CONTROL_FRAME_BYTES_MAX: u32 = 4 * MIB + 64 * KIB;
 
-/// The most bytes of bodies in a client's or the data plane's frame: one block of the largest format.
+/// The maximum total size of the bodies in a client or data plane frame: one block of the largest supported size.
 pub const BULK_BODY_BYTES_MAX: u32 = 64 * MIB;
 
 impl FrameKind {

@@ -1,12 +1,12 @@
-//! Questions between nodes outside of consensus, and their answers.
+//! Requests between nodes outside of consensus, and their responses.
 //!
-//! Nodes forward commands and changes of members to the leader, ask for read indexes, and ask how far they had come
-//! before their start.
+//! Nodes forward commands and membership changes to the leader, request read indexes, and ask peers for their own
+//! high-water mark: the term, vote and log index that they had reached before they restarted.
 //!
-//! Every question carries a [`RemoteTicket`], which returns with the answer: a late answer to a question of the last
-//! boot finds no asker. A forward names the leader's term and is refused in any other. So a delayed forward can't be
-//! proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the state machine,
-//! and the codec doesn't read them.
+//! Every request carries a [`RemoteTicket`], which the response repeats, so a late response to a request from an
+//! earlier boot matches nothing. A forwarded batch names the leader's term and is refused in any other. So a delayed
+//! batch can't be proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the
+//! state machine, and the codec doesn't read them.
 
 use alloc::vec::Vec;
 
@@ -18,46 +18,46 @@ use crate::frames::frame::{self, DecodeError, EncodeError};
 use crate::frames::kind::FrameKind;
 use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
 
-/// Any question or answer between two nodes.
+/// Any request or response between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeMessage {
     /// Commands for the leader to propose.
     Forward(Forward),
     /// The outcome of forwarded commands.
     ForwardReply(ForwardReply),
-    /// The question from which index on a read is up to date.
+    /// A request for the index that a linearizable read must wait for.
     ReadIndex(ReadIndex),
-    /// The answer with the read index.
+    /// The response with the read index.
     ReadIndexReply(ReadIndexReply),
-    /// A change of members for the leader to make.
+    /// A membership change for the leader to make.
     ChangeMembers(ChangeMembers),
-    /// The outcome of a change of members.
+    /// The outcome of a membership change.
     ChangeMembersReply(ChangeMembersReply),
-    /// The question how far the asker had come, as far as the peer has seen.
+    /// A request for the requester's own high-water mark, as the peer has seen it.
     Recall(HighWaterQuery),
-    /// How far the asker had come.
+    /// The response with the requester's high-water mark.
     RecallReply(HighWaterReply),
 }
 
-/// Commands for the leader of one term.
+/// Commands forwarded to the leader of a specific term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forward {
     /// The group of the leader.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
-    /// The leader's term: in another term the answer is [`NotProposed::OtherTerm`].
+    /// The leader's term: in another term the response is [`NotProposed::OtherTerm`].
     pub term: Term,
     /// An encoded batch of commands.
     pub commands: Bytes,
 }
 
-/// The answer to a [`Forward`].
+/// The response to a [`Forward`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardReply {
-    /// The group of the question.
+    /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
     /// The outcome of the commands.
     pub result: ForwardResult,
@@ -66,32 +66,32 @@ pub struct ForwardReply {
 /// The outcome of forwarded commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ForwardResult {
-    /// The commands are committed, and applied at the answering node.
+    /// The commands are committed, and applied at the responding node.
     Committed {
         /// The position of the commands in the log.
         position: Position,
         /// An encoded list of outcomes, one for each command.
         outcomes: Bytes,
     },
-    /// The commands are in no log and never will be through this forward: the asker may try again.
+    /// The commands weren't appended to any log, and this request will never append them, so the requester may retry.
     NotProposed {
         /// The reason.
         reason: NotProposed,
-        /// The leader, as far as the answering node knows.
+        /// The leader, as far as the responding node knows.
         leader: Option<NodeId>,
     },
-    /// The commands were proposed, but the answering node lost sight of them: they may be committed, now or later.
+    /// The commands were proposed, but the responding node lost track of them: they may be committed, now or later.
     Unknown,
 }
 
 /// Why commands were not proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NotProposed {
-    /// The node asked does not lead.
+    /// The receiving node isn't the leader.
     NotLeader,
-    /// The node leads in another term than the forward names.
+    /// The node is the leader, but of a different term than the request names.
     OtherTerm {
-        /// The term of the answering leader.
+        /// The term of the responding leader.
         term: Term,
     },
     /// The leader is handing leadership over.
@@ -102,20 +102,20 @@ pub enum NotProposed {
     DiskFull,
     /// The node is stopping.
     Stopping,
-    /// The commands could not be read, or are more than a batch may hold. The same bytes will never pass.
+    /// The commands couldn't be decoded, or exceed the size of a batch. A retry with the same bytes fails too.
     Invalid,
 }
 
-/// A question for a read index (thesis 6.4).
+/// A request for a read index (thesis 6.4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReadIndex {
     /// The group to be read.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
 }
 
-/// What a follower may add to a [`ReadIndex`]: its state after the read began.
+/// A follower's state after the read began, which it may attach to a [`ReadIndex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RequesterState {
     /// The follower's term.
@@ -124,64 +124,64 @@ pub struct RequesterState {
     pub applied: LogIndex,
 }
 
-/// The answer to a [`ReadIndex`].
+/// The response to a [`ReadIndex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReadIndexReply {
-    /// The group of the question.
+    /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
-    /// The answer.
+    /// The result.
     pub result: ReadIndexResult,
 }
 
-/// The result of a question for a read index.
+/// The result of a read index request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ReadIndexResult {
-    /// The read index: a replica that has applied `position` answers as of the question or later.
+    /// The read index. A replica that has applied `position` has a state at least as recent as the request.
     Index {
-        /// The leader's commit index when the question came, in the term in which a quorum confirmed the leader.
+        /// The leader's commit index when the request arrived, in the term in which a quorum confirmed the leader.
         position: Position,
     },
     /// No quorum confirmed in time that the node still leads.
     NoQuorum,
-    /// The node asked does not lead.
+    /// The receiving node isn't the leader.
     NotLeader {
         /// The leader, as far as the node knows.
         leader: Option<NodeId>,
     },
-    /// The node has too many unanswered questions.
+    /// The node has too many pending requests.
     Overloaded,
 }
 
-/// A change of members for the leader; every change is safe to repeat, so no term is named.
+/// A membership change for the leader to make. Every change is safe to repeat, so the request names no term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeMembers {
     /// The group of the leader.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
     /// The requested change.
     pub change: MembershipChange,
 }
 
-/// The answer to [`ChangeMembers`].
+/// The response to [`ChangeMembers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ChangeMembersReply {
-    /// The group of the question.
+    /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
-    /// The answer.
+    /// The result.
     pub result: ChangeMembersResult,
 }
 
-/// The result of a change of members at the leader.
+/// The result of a membership change at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ChangeMembersResult {
     /// The members are as requested, and the membership is committed.
     AlreadySo,
-    /// The change is in the log, but may still be given up: ask again for the outcome.
+    /// The change is in the log, but may still be rolled back: ask again for the outcome.
     Begun {
         /// The position of the change's first entry.
         position: Position,
@@ -192,30 +192,32 @@ pub enum ChangeMembersResult {
     Unknown,
 }
 
-/// A node's question to every other node, before any message of consensus between the two.
+/// Asks a peer for the term, vote and log index that it has seen from this node. A node sends this to every other node
+/// before the two exchange any Raft message.
 ///
-/// Consensus waits for the answers, because the asker may run from a copy of its data directory, or on a disk that has
-/// gone back in time. The ticket identifies the asker's boot.
+/// Raft waits for the responses, because the requester may be running from a copy of its data directory, or on a disk
+/// that was rolled back. The ticket identifies the requester's boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HighWaterQuery {
-    /// The group of the question.
+    /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
 }
 
-/// The answer to [`HighWaterQuery`]: what the asker was seen to have made durable in earlier boots, or zeros.
+/// The response to [`HighWaterQuery`]: the state that the requester was seen to have made durable in earlier boots, or
+/// zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HighWaterReply {
-    /// The group of the question.
+    /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
-    /// The highest term that the asker named.
+    /// The highest term seen in the requester's messages.
     pub term: Term,
-    /// The asker's vote in `term`, if seen.
+    /// The requester's vote in `term`, if seen.
     pub voted_for: Option<NodeId>,
-    /// The last entry that the asker acknowledged in `term`.
+    /// The last entry that the requester acknowledged in `term`.
     pub index: LogIndex,
 }
 
@@ -241,7 +243,7 @@ pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
     decode_with_state(frame).map(|(message, _)| message)
 }
 
-/// Writes a question for a read index with the asker's state.
+/// Writes a read index request with the requester's state.
 ///
 /// # Errors
 /// As [`encode`].
@@ -250,7 +252,7 @@ pub fn encode_with_state(question: ReadIndex, state: RequesterState) -> Result<B
     frame::encode(FrameKind::Node, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-/// As [`decode`], and returns the asker's state if a question for a read index has one.
+/// As [`decode`], and returns the requester's state if a read index request carries one.
 ///
 /// # Errors
 /// As [`decode`].

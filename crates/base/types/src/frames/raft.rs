@@ -1,8 +1,8 @@
 //! The encoding of consensus messages: many per frame, of one or of many groups.
 //!
-//! The heads of AppendEntries stand in the postcard header, each right behind its message. The raw bodies follow in the
-//! order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies; the
-//! receiver checks each body against the *digest* in its head.
+//! The entry heads of an AppendEntries are in the postcard header, directly after their message. The raw bodies follow
+//! in the order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies;
+//! the receiver checks each body against the *digest* in its head.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -256,14 +256,15 @@ fn membership_bytes(membership: &Membership) -> usize {
     size_of::<Membership>() + nodes * BTREE_NODE_BYTES + address_nodes * ADDRESS_NODE_BYTES + addresses
 }
 
-/// The most messages in a frame.
+/// The maximum number of messages in a frame.
 pub const MESSAGES_MAX: usize = 512;
 
-/// The most heads in a frame, in all its messages together.
+/// The maximum number of entry heads in a frame, summed over its messages.
 pub const HEADS_MAX: usize = 8_192;
 
-/// 11 pairs of 24 bytes, a parent, two lengths; inner nodes and rounding are covered by the half-full count.
+/// The size of a `BTreeMap` node: 11 pairs of 24 bytes, a parent and two lengths. Counting every node as half full
+/// covers inner nodes and rounding.
 const BTREE_NODE_BYTES: usize = 288;
 
-/// The same with pairs of 32 bytes.
+/// The size of a `BTreeMap` node with pairs of 32 bytes, as in the map of addresses.
 const ADDRESS_NODE_BYTES: usize = 376;

@@ -1,4 +1,4 @@
-//! The options of `blockraft add` that shape the CIDs. Their names are those of `ipfs add`.
+//! The options of `blockraft add` that affect the CIDs. Their names are those of `ipfs add`.
 
 use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;

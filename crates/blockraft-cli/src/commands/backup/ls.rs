@@ -64,7 +64,7 @@ pub(super) async fn run(
     }
     let mut ids = repository.points().await.map_err(failed)?;
     let histories = repository.histories().await.map_err(failed)?;
-    // Only these states have the mark and the field.
+    // Only discarded states get the suffix `discarded` and the JSON field.
     let line = |output: &mut Output, id: &str, text: &str, mut object: Value| {
         if !histories.is_discarded(id) {
             return output.line(text, || object);
@@ -103,7 +103,7 @@ pub(super) async fn run(
     Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
-/// The remark that tells whether a location is encrypted.
+/// The remark that says whether a location is encrypted.
 pub(super) const fn encryption(repository: &Repository) -> &'static str {
     if repository.is_encrypted() { "This location is encrypted." } else { "This location is not encrypted." }
 }
@@ -117,10 +117,10 @@ pub(super) fn object(
     json!({ "id": id, "cluster": cluster, "formation": bootstrap_id, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
 }
 
-/// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
+/// Finds the root CIDs of pins. For an identity CID, the catalog has only a placeholder.
 struct PinRootResolver<'a> {
     repository: &'a Repository,
-    /// Opened at the first stand-in.
+    /// Opened when the first placeholder is found.
     blocks: Option<Arc<dyn BlockAccess>>,
 }
 

@@ -92,7 +92,7 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
                  find them with `backup ls`, and remove them with --remove",
             );
         }
-        // A restore keeps the formation.
+        // A restored cluster keeps its bootstrap id, so one such id with two cluster ids indicates a restore.
         let clusters =
             BTreeSet::from_iter(backups.iter().filter_map(|backup| Some((backup.formation?, &backup.cluster))));
         let has_restore = clusters.iter().zip(clusters.iter().skip(1)).any(|(one, next)| one.0 == next.0);

@@ -1,4 +1,4 @@
-//! `blockraft backup restore --root`: exports a graph from the backups, and imports the graph into a cluster.
+//! `blockraft backup restore --root`: exports a DAG from the backups, and imports it into a cluster.
 
 use std::time::UNIX_EPOCH;
 

@@ -1,4 +1,4 @@
-//! Chooses the state for `blockraft backup restore --data`, and tells what was skipped.
+//! Chooses the state for `blockraft backup restore --data`, and reports which states were skipped.
 
 use blockraft_server::backup::repository::{
     BackupError, BackupManifest, IntactSearchOptions, NewestIntactState, Repository,

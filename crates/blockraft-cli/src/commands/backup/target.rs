@@ -66,7 +66,7 @@ impl TargetArgument {
     /// As [`located`](Self::located), with a warning if the cluster has left that prefix.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, CommandError> {
         let found = self.located(output).await?;
-        // The states can be read without the notice.
+        // Errors are ignored, because the states can be read without the move notice.
         let moved = found.repository(output, None).await?.moved_to().await.unwrap_or_default();
         let own = found.split().map(|(above, name)| format!("{above}/{name}"));
         if let Some(address) = moved.filter(|address| own.as_ref() != Some(address)) {
@@ -79,7 +79,7 @@ impl TargetArgument {
         Ok(found)
     }
 
-    /// The place to read from: the target, or the only folder of a cluster in a target without backups.
+    /// The location to read from: the target itself, or its only cluster prefix if the target has no backups.
     async fn located(self, output: &Output) -> Result<Self, CommandError> {
         let repository = self.repository(output, None).await?;
         let failure = |error| self.failure(&error);
@@ -97,7 +97,7 @@ impl TargetArgument {
         Ok(Self { target, ..self })
     }
 
-    /// The address above a cluster's folder as the nodes need it, and the name of the folder.
+    /// Splits a cluster's prefix into the parent address, in the form that the nodes need, and the last name.
     pub(super) fn split(&self) -> Option<(String, String)> {
         let mut address = self.target.to_string();
         if !self.target.is_bucket() {
@@ -128,7 +128,7 @@ impl TargetArgument {
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
         let open = |key| Repository::new(Arc::clone(&store)).with_outage_retry(outage_retry.clone()).with_key(key);
-        // A new location accepts any key, and gets the last.
+        // Keys are tried from last to first. A new location accepts any key, so it gets the last one.
         let mut keys = self.encryption_keys(output)?.to_vec();
         loop {
             match open(keys.pop()).await {
@@ -185,9 +185,9 @@ impl TargetArgument {
         Ok(id)
     }
 
-    /// Makes a missing folder.
+    /// Creates the target directory if it is missing.
     pub(super) fn create(&self, output: &Output) -> Result<(), CommandError> {
-        // A bad key file leaves no directory behind.
+        // Check the keys first, so that a bad key file leaves no directory behind.
         self.encryption_keys(output)?;
         self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
@@ -250,7 +250,8 @@ fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Command
     };
     let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));
     let keys = EncryptionKey::parse_all(&text.map_err(|error| failed(&error))?).map_err(|error| failed(&error))?;
-    // Only a warning, since a refusal would stop scheduled backups. A pipe can be read only once.
+    // An exposed key file causes only a warning, since an error would stop scheduled backups. Pipes aren't checked,
+    // because they can be read only once.
     if file.metadata().is_ok_and(|found| found.is_file())
         && let Err(error @ ReadSecretError::Exposed { .. }) = read_secret(file)
     {
@@ -265,7 +266,7 @@ pub(super) fn parse_time(text: &str) -> Result<u64, String> {
     Ok(seconds.try_into().unwrap_or(0))
 }
 
-/// Takes off what lists and clipboards put around an id.
+/// Strips the stray characters that lists and clipboards add around an id.
 pub(crate) fn parse_id(text: &str) -> Result<String, String> {
     let id = value::clean(text);
     if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }

@@ -17,7 +17,7 @@ pub(super) enum Bottleneck {
     Client,
     /// Hashing the blocks at the nodes that receive them.
     Hash,
-    /// More puts arrive at once than a node works on.
+    /// More puts arrive at once than a node processes concurrently.
     Capacity,
     /// The disk with a node's blocks.
     BlockDisk(NodeId),
@@ -83,7 +83,7 @@ pub(super) fn bottleneck(
     })
 }
 
-/// A node's stages count unless another node has taken more than so many times its puts.
+/// A node's stage times are ignored if another node has received more than this many times as many puts.
 const PUTS_RATIO_MAX: u64 = 20;
 
 #[cfg(test)]

@@ -15,13 +15,13 @@ use tokio::task::JoinSet;
 /// The load of a measurement.
 #[derive(Debug)]
 pub(super) struct BenchLoad {
-    /// Assigned to the tasks in turn.
+    /// Assigned to the tasks round-robin.
     pub(super) clients: Vec<Client>,
     pub(super) tasks: usize,
     pub(super) block_bytes: usize,
     pub(super) blocks_max: u64,
     pub(super) time: Duration,
-    /// Set to begin no further operations.
+    /// When set, no further operations are started.
     pub(super) is_over: Arc<AtomicBool>,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct LatencyHistogram {
     steps: BTreeMap<u32, u64>,
 }
 
-/// Random bytes, from which each number makes a different block.
+/// Generates a different block for each number from one buffer of random bytes.
 #[derive(Debug)]
 struct BlockGenerator {
     bytes: Vec<u8>,
@@ -171,7 +171,7 @@ impl BlockGenerator {
 
     fn block(&self, number: u64) -> Block {
         let mut bytes = self.bytes.clone();
-        // The bytes behind the number are random, and differ from other runs.
+        // The bytes after the number are random, and differ from other runs.
         for (byte, digit) in bytes.iter_mut().zip(number.to_le_bytes()) {
             *byte = digit;
         }
@@ -179,7 +179,7 @@ impl BlockGenerator {
     }
 }
 
-/// Room for a number, and for enough random bytes to differ from the blocks of all other runs.
+/// Enough space for a block's number, and for enough random bytes to differ from the blocks of all other runs.
 pub(super) const BLOCK_BYTES_MIN: usize = 32;
 
 const STEP: f64 = 1.05;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::size::human;
 use crate::span;
 
-/// The whole status, as `node` told it.
+/// The full status, as reported by `node`.
 pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     if status.phase == BucketPhase::None {
         return match status.folder.as_str() {
@@ -38,7 +38,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     lines.join("\n")
 }
 
-/// The gist in one line.
+/// A one-line summary.
 pub(crate) fn summary(status: &BucketStatus) -> String {
     let cold = human(status.cold_bytes);
     let backlog = human(status.backlog_bytes);
@@ -46,7 +46,7 @@ pub(crate) fn summary(status: &BucketStatus) -> String {
     format!("bucket {}: {}, {cold} in packs, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
 }
 
-/// What an operator should know or do.
+/// Warnings and advice for the operator.
 pub(crate) fn problems(status: &BucketStatus) -> Vec<String> {
     let members = status.members.iter().filter_map(|member| {
         Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
@@ -179,7 +179,7 @@ fn local(status: &BucketStatus) -> String {
 
 fn reads(traffic: &BucketTraffic) -> String {
     let BucketTraffic { reads, cold_reads, cache_hits, failed_reads, .. } = *traffic;
-    // Reads of the node itself may be cold too.
+    // The node's internal reads may be cold too, so `remote` can exceed `reads`.
     let remote = cold_reads.saturating_add(failed_reads);
     let all = reads.max(remote);
     if all == 0 {

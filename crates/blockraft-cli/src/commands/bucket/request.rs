@@ -7,7 +7,7 @@ use blockraft_types::NodeId;
 
 use crate::exit::{CommandError, Exit, of_unavailable};
 
-/// The node that answered, and the status after the request.
+/// Returns the node that responded, and the bucket's status after the request.
 pub(super) async fn ask(
     client: &Client,
     attempt: &str,

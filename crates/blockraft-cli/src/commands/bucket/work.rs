@@ -1,4 +1,4 @@
-//! Begins a checkpoint, a purge or a detachment, and waits for the end.
+//! Starts a checkpoint, a purge or a detach, and waits for it to finish.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(crate) struct WorkArguments {
     pub(super) connection: ConnectionArguments,
 }
 
-/// Work that the cluster goes on with by itself.
+/// Bucket work that the cluster continues in the background.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BucketWork {
     Checkpoint,
@@ -104,7 +104,7 @@ impl BucketWork {
         }
     }
 
-    /// The state of the work, whose request was answered with `begun`.
+    /// The current state of the work. `begun` is the response to the request that started it.
     fn state(self, begun: &BucketStatus, now: &BucketStatus) -> WorkState {
         match self {
             // After a takeover or a move, a completed detach also changes the reported prefix.
@@ -114,7 +114,7 @@ impl BucketWork {
                 BucketPhase::Detaching => WorkState::UnderWay,
                 _ => WorkState::Ended("`blockraft bucket attach` has cancelled it"),
             },
-            // A detachment sets all numbers to zero, perhaps before the request is answered.
+            // A detach resets all counters to zero, possibly before the response to the request is sent.
             _ if now.phase == BucketPhase::None => WorkState::Ended("the bucket was detached"),
             Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => WorkState::Done,
             Self::Purge if begun.purge_wanted <= now.purge_done => WorkState::Done,
@@ -167,7 +167,7 @@ impl BucketWork {
     }
 }
 
-/// Says that the work goes on, when a signal drops the wait.
+/// Tells the user that the work continues if a signal interrupts the wait.
 struct InterruptNotice<'a> {
     work: Option<BucketWork>,
     output: &'a Output,

@@ -59,7 +59,8 @@ fn create(dir: &Path, base_port: Option<u16>, http: PortArguments, output: &Outp
     http.write(&formed)
 }
 
-/// The first of a free port for each node. Kubo has the same default ports, and may well run on this machine.
+/// Chooses the first of a range of free ports, one for each node. Kubo has the same default ports, and may well be
+/// running on this machine.
 fn choose(
     flag: &str,
     given: Option<u16>,

@@ -23,7 +23,7 @@ pub(super) struct NodeProcess {
     log_start: u64,
 }
 
-/// What a node prints once it listens, and its process id.
+/// The information that a node prints once it is listening, and its process id.
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) struct ServingNode {
     pub(super) node: u64,

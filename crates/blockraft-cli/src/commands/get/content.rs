@@ -1,4 +1,4 @@
-//! Writes the files and folders of paths to the disk, or a file to a stream.
+//! Writes the files and directories at content paths to disk, or a single file to a stream.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -47,7 +47,7 @@ pub(super) async fn print(
     report(&shown, &stream.path().to_string_lossy(), 1, bytes, output)
 }
 
-/// Writes the file or folder of a path to `to`, by default under the last name of the path.
+/// Writes the file or directory at a content path to `to`, by default under the path's last segment.
 pub(super) async fn write(
     access: &ClientAccess,
     path: ContentPath,
@@ -131,9 +131,9 @@ fn is_disk_unusable(error: &RestoreError) -> bool {
     matches!(error, RestoreError::Write { source, .. } if kinds.contains(&source.kind()))
 }
 
-/// The failure to write the file or folder `name` as `target`.
+/// The error for a failure to write the file or directory `name` to `target`.
 pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> CommandError {
-    // The unfinished copy beside the target is gone, so entries are named by their final paths.
+    // The temporary copy next to the target has been removed, so entries are named by their final paths.
     let attempt = |path: &Path| {
         let path: PathBuf = target.iter().chain(path.iter().skip(target.iter().count())).collect();
         format!("writing {}", escaped(path.display()))

@@ -1,4 +1,5 @@
-//! CAR files without roots: parts of another file's graph, or blocks that get no pin. The first block tells which.
+//! CAR files without roots. Such a file holds either a part of another file's DAG, or blocks that won't be pinned. Its
+//! first block is sampled to tell which.
 
 use std::io;
 use std::path::Path;
@@ -33,14 +34,14 @@ pub(super) async fn sample(
                 front.extend_from_slice(&piece);
                 decoder.push(piece);
             }
-            // The import meets the same error.
+            // The import will hit the same error, and report it.
             Err(_) => break,
         }
     }
     Ok(None)
 }
 
-/// Names the files whose sample has no pin once `roots` are pinned.
+/// Pins `roots`, and then reports the files whose sampled block isn't covered by a pin.
 pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], roots: &[Cid], output: &Output) -> Exit {
     if files.is_empty() {
         return Exit::Done;

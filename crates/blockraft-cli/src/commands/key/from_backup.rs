@@ -69,7 +69,7 @@ impl BackupArguments {
 
     /// The chosen backup and its keys. Without --id, earlier backups supply the keys that the newest is missing.
     async fn keys_in(&self, repository: &Repository) -> Result<(BackupManifest, Vec<SwarmKey>), BackupError> {
-        // This fails unless the backups are one history.
+        // This fails unless the backups belong to a single history.
         let newest = repository.find(self.id.as_deref()).await?;
         let mut keys = repository.swarm_keys(&newest).await?;
         if self.id.is_none() {
@@ -94,7 +94,8 @@ impl SavedKey {
         Ok(Self { name, id, private, is_peer_key })
     }
 
-    /// Whether the key is restored although it wasn't named: a peer key only if the cluster has lost it.
+    /// Whether to restore the key although the user didn't name it. A peer key is restored only if the cluster no
+    /// longer has it.
     pub(super) fn is_needed(&self, list: &KeyList) -> bool {
         !self.is_peer_key || list.keys.iter().any(|known| known.id == self.id && known.name.is_none())
     }

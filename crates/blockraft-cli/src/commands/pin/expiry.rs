@@ -18,7 +18,7 @@ pub(crate) enum Expiry {
     After(Duration),
 }
 
-/// An expiry by the cluster's time.
+/// An expiry time, measured by the cluster's clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExpiryDeadline {
     /// Milliseconds since 1970.
@@ -29,7 +29,7 @@ pub(crate) struct ExpiryDeadline {
 }
 
 impl Expiry {
-    /// Counts a duration from the cluster's time, and refuses a date that has passed by it. `None` is never.
+    /// Converts the expiry to a deadline by the cluster's clock, and refuses a date in the past. `None` means never.
     pub(crate) async fn resolve(self, client: &Client) -> Result<Option<ExpiryDeadline>, CommandError> {
         if self == Self::Never { Ok(None) } else { self.deadline(client.cluster_time().await) }
     }
@@ -84,7 +84,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
         .ok_or_else(|| "the time is beyond the year 9999; write never".to_owned())
 }
 
-/// Says when a pin expires, so that a mistaken unit is noticed.
+/// Says when a pin expires, so that a wrong unit is noticed.
 pub(crate) fn told(cid: &Cid, deadline: ExpiryDeadline) -> String {
     let left = deadline.left();
     let time = deadline.time;
@@ -98,7 +98,7 @@ pub(crate) fn only_extended(cid: &Cid) -> String {
     )
 }
 
-/// What `status`, a restore and a forced recovery say while `pin_expiry_paused` is on.
+/// The message that `status`, a restore and a forced recovery print while `pin_expiry_paused` is on.
 pub(crate) const PAUSED: &str = "pin expiry is paused. A restored or recovered cluster may lack the latest renewals: \
     list overdue pins with `blockraft pin ls --overdue`, renew them with `blockraft pin expire 30d --overdue`, then \
     resume with `blockraft config set pin_expiry_paused false`, which unpins all that are still overdue";

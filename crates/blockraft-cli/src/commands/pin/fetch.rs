@@ -21,7 +21,7 @@ use crate::output::Output;
 use crate::reachability::Reachability;
 use crate::swarm_failure::exit_of;
 
-/// Orders all fetches, and then follows them. Each result is printed when it is known.
+/// Sends all pin requests, and then follows their fetches. Each result is printed as soon as it is known.
 pub(super) async fn add(
     client: &Client,
     pins: &PinSet,
@@ -37,7 +37,7 @@ pub(super) async fn add(
     let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reachability.while_there(roots));
     while let Some(cid) = cids.next().await {
-        // An order without an answer may have been placed.
+        // A pin request that gets no response may still have been accepted.
         notice.unfinished.set(placed.len() + 1);
         let ordered =
             BlockCounter::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
@@ -80,7 +80,7 @@ pub(super) async fn add(
     Ok(exit)
 }
 
-/// What the user sees of the fetches.
+/// Displays the progress of the fetches.
 struct FetchDisplay<'a> {
     tally: BlockCounter,
     /// The blocks and bytes of all followed pins.
@@ -114,12 +114,12 @@ impl FetchDisplay<'_> {
     }
 }
 
-/// Tells, when the command ends early, that its fetches go on.
+/// If the command exits early, tells the user that its fetches continue.
 struct FetchNotice<'a> {
     options: &'a PinOptions,
     owner: Option<&'a Owner>,
     unfinished: Cell<usize>,
-    /// For standard error alone.
+    /// Used only for standard error.
     output: Output,
 }
 
@@ -184,10 +184,10 @@ pub(super) fn parse_origin(text: &str) -> Result<String, String> {
 const NO_ORIGIN: &str = "expected an address with a peer id, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…, or that of a \
     gateway, such as /dns4/example.org/tcp/443/https";
 
-/// The fetches that are looked at in turn. The others go on unwatched.
+/// The maximum number of fetches that are polled in turn. The others continue without being polled.
 const FOLLOWED_MAX: usize = 32;
 
-/// After this time without progress, a fetch counts as stuck even if it has nobody to ask.
+/// After this time without progress, a fetch counts as stuck even if it has no peers to ask.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

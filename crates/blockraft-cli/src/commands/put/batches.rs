@@ -1,7 +1,8 @@
 //! Gathers small pieces into batches, in a separate thread.
 //!
-//! A batch leaves as soon as a request is free. While all requests are busy, the next batch grows up to its limits. So
-//! no piece waits for a full batch, and a folder of small files doesn't cost a round trip per file.
+//! A batch is sent as soon as another request may start. While the maximum number of requests is in flight, the next
+//! batch grows up to its limits. So no piece waits for a full batch, and a directory of small files doesn't cost a
+//! round trip per file.
 
 use blockraft_blocks::HashCode;
 use tokio::sync::mpsc;

@@ -22,9 +22,9 @@ pub(super) struct InputFiles {
 #[derive(Debug)]
 enum InputSource {
     File(PathBuf),
-    /// An entry of a folder that is neither a file nor a link to a file.
+    /// An entry of a directory that is neither a file nor a link to a file.
     NoFile(PathBuf),
-    /// A folder or an entry that can't be read.
+    /// A directory or an entry that can't be read.
     Unreadable(PathBuf, io::Error),
     Stdin,
 }
@@ -37,7 +37,7 @@ pub(super) struct FilePiece {
     pub(super) block: Block,
 }
 
-/// Why a file became no block.
+/// Why a file couldn't be turned into a block.
 #[derive(Debug, Error)]
 pub(super) enum PieceError {
     /// The file can't be read.
@@ -48,7 +48,7 @@ pub(super) enum PieceError {
         /// The error of the file system.
         source: io::Error,
     },
-    /// The entry is a pipe, a device, a link to a folder, or a broken link.
+    /// The entry is a pipe, a device, a link to a directory, or a broken link.
     #[error("left out: not a regular file or a link to one")]
     NoFile {
         /// The path of the entry.
@@ -62,9 +62,9 @@ pub(super) enum PieceError {
     },
 }
 
-/// Finds all files to put: in folders in the order of their names, including files behind links.
+/// Finds all files to put, including the targets of links to files. Directories are searched in name order.
 ///
-/// Links to folders aren't followed, because they may form a cycle.
+/// Links to directories aren't followed, because they may form a cycle.
 pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<InputFiles, CommandError> {
     let mut sources = Vec::new();
     let mut bytes = Some(0);
@@ -150,7 +150,7 @@ pub(super) fn read(
     unnamed.name_all()
 }
 
-/// Pieces that aren't hashed yet: hashing many at once takes little more time than a single hash.
+/// Pieces that aren't hashed yet: hashing many at once takes little more time than hashing one.
 struct UnhashedPieces<F> {
     hash: HashCode,
     /// The file name, the offset in the file, and the bytes of each piece.

@@ -6,7 +6,8 @@ use blockraft_client::{Client, Consistency, DagError, PinExtent, PinSearch, Refe
 use crate::commands::pin::{NAME_BYTES_MAX, open_import};
 use crate::removals::is_same_root;
 
-/// Moves the reference if `target` is in its history, and is pinned by a tenant that may move it. Returns the CID before.
+/// Moves the reference if `target` is in its history, and is pinned by a tenant that may move it. Returns the previous
+/// CID.
 ///
 /// After `None`, nothing has changed, and the caller has to pin the target itself.
 pub(super) async fn to_tenant_version(
@@ -73,7 +74,7 @@ async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, DagError
     }
     loop {
         let mut page = client.pin_set().search(&search).await?;
-        // The pins of the root come first. Those behind only have the CID in their names.
+        // Pins of this root are listed first. Later results match only because their names contain the CID.
         let may_have_more = page.pins.last().is_some_and(|row| is_same_root(&row.cid, root));
         page.pins.retain(|row| row.is_complete && row.extent == PinExtent::Recursive && is_same_root(&row.cid, root));
         tenants.extend(page.pins.into_iter().filter_map(|row| row.owner));

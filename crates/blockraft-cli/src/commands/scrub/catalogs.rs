@@ -24,7 +24,7 @@ pub(super) struct CatalogArguments {
     accept_counts: bool,
 }
 
-/// A comparison that has ended.
+/// The result of a finished catalog comparison.
 pub(super) struct CatalogComparisonResult {
     scope: AuditScope,
     audit: Result<CatalogAudit, InspectError>,
@@ -41,7 +41,7 @@ impl CatalogArguments {
         reached.sort_by_key(|(_, status)| !leads(status));
         let reached: Vec<_> = reached.iter().map(|(member, _)| member.node).collect();
         let mut audit = follow(client, &reached, scope).await;
-        // The majority may be wrong, and a rebuild would then replace the only sound catalog.
+        // The majority may be wrong, and a rebuild would then replace the only intact catalog.
         if audit.as_ref().is_ok_and(|audit| has_difference(audit) && !has_recount(audit)) {
             audit = follow(client, &reached, AuditScope::Holds).await.or(audit);
         }
@@ -85,7 +85,7 @@ fn has_recount(audit: &CatalogAudit) -> bool {
 }
 
 impl CatalogComparisonResult {
-    /// Whether all was checked and found right.
+    /// Whether everything was checked, and no problem was found.
     pub(super) fn is_intact(&self) -> bool {
         let is_equal = |audit: &CatalogAudit| audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL);
         self.audit.as_ref().is_ok_and(|audit| audit.alarm.is_none() && is_equal(audit))
@@ -129,7 +129,7 @@ impl CatalogComparisonResult {
         }
     }
 
-    /// The digest and the faults of a member, or why it wasn't compared.
+    /// A member's digest and number of faults, or why it wasn't compared.
     fn read(&self, node: NodeId) -> Result<(String, Option<u64>), String> {
         let audit = self.audit.as_ref().map_err(ToString::to_string)?;
         let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
@@ -160,7 +160,7 @@ mod tests {
 
     use super::CatalogComparisonResult;
 
-    /// The state of node 2 beside a sound node 1, and whether the scrub passes.
+    /// The state of node 2 when node 1 is intact, and whether the scrub passes.
     fn checked(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
         let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
         let mut audit = CatalogAudit::default();

@@ -1,4 +1,4 @@
-//! The blocks that a scrub couldn't repair, with the pins and references above them.
+//! The blocks that a scrub couldn't repair, with the pins and references that depend on them.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -45,14 +45,14 @@ impl LostBlocks {
         }
     }
 
-    /// Whether a block belongs to the mutable folders, whose pin no command removes.
+    /// Whether a lost block belongs to MFS, whose pin no command removes.
     pub(super) fn affect_mfs(&self) -> bool {
         self.blocks
             .values()
             .any(|loss| loss.references.contains(MFS_REFERENCE) || loss.pins.iter().any(|(_, name)| name == MFS_PIN))
     }
 
-    /// Finds the pins and references of the blocks. After a failure, the findings so far stay.
+    /// Finds the pins and references of the blocks. After a failure, the findings so far are kept.
     pub(super) async fn trace(&mut self, client: &Client) -> Result<(), CommandError> {
         for (name, key) in denylist_blocks(client).await.map_err(cluster_config::failure)? {
             self.blocks.entry(name).and_modify(|loss| loss.denylist = Some(key));
@@ -64,7 +64,7 @@ impl LostBlocks {
             loop {
                 let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
                 page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
-                // The count is missing if the pins take several pages.
+                // The count `untraced` is missing if the pins take several pages.
                 has_untraced |= page.untraced > 0 || page.next.is_some();
                 after = page.next;
                 if after.is_none() {
@@ -101,14 +101,14 @@ impl LostBlocks {
     }
 
     fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), CommandError> {
-        // Listings differ in the spelling of roots.
+        // Listings may give the same root in different CID versions.
         let root = pin.root.multihash().map(|root| Cid::v1(pin.root.codec(), *root).to_string());
         let root = root.unwrap_or_else(|| pin.root.to_string());
         self.blocks.entry(name).or_default().pins.extend([(root, pin.name.clone())]);
         self.step()
     }
 
-    /// The listed blocks in the graph of `root`, except those that only another listed block links to.
+    /// The listed blocks in the DAG of `root`, except those that are reachable only through another listed block.
     async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, CommandError> {
         let mut found = BTreeSet::new();
         let mut seen = HashSet::new();

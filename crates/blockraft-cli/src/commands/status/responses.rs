@@ -21,11 +21,11 @@ use crate::exit::CommandError;
 /// The status of the bucket, from the nodes that know of one.
 pub(crate) type BucketStatuses = BTreeMap<NodeId, BucketStatus>;
 
-/// The answers of all nodes to one round of requests.
+/// The responses of all nodes to one round of requests.
 #[derive(Debug, Default)]
 pub(crate) struct StatusResponses {
     pub(crate) nodes: Vec<QueriedMember>,
-    /// The number of days until the certificate of each answering node ends.
+    /// The number of days until the certificate of each responding node expires.
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
     /// The times of the stages of puts, as far as reported.
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
@@ -74,7 +74,7 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusRespon
     })
 }
 
-/// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.
+/// Replaces each status with the later one in the node's report, so that the table agrees with the health verdict.
 fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
     for (member, status) in nodes {
         let earlier = status.as_mut().ok().and_then(|status| status.groups.first_mut());

@@ -9,9 +9,9 @@ use crate::commands::status::responses::{QueriedMember, StatusResponses, ask, gr
 use crate::connection::ConnectionArguments;
 use crate::exit::CommandError;
 
-/// Asks until every node answers and all name the same leader, or with `needs_health` until the cluster is healthy.
+/// Polls until every node responds and all report the same leader, or with `needs_health` until the cluster is healthy.
 ///
-/// Returns the last answers, and the reason if the cluster isn't ready within `time_max`.
+/// Returns the last responses, and the reason if the cluster isn't ready within `time_max`.
 pub(crate) async fn until_ready(
     connection: &ConnectionArguments,
     time_max: Duration,

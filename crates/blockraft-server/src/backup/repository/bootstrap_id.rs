@@ -1,13 +1,14 @@
-//! Tells apart the clusters that formed under one id.
+//! Distinguishes clusters that were bootstrapped with the same cluster id.
 //!
-//! Members that all start on empty volumes bootstrap an empty cluster with the old id. A *formation* number identifies
-//! each bootstrap, so that pruning doesn't discard real backups in favour of newer, empty ones. Before a dump, the client
-//! stores it in the reference `blockraft/formation`, unless that exists. The manifest takes the number from the dump, so it
-//! always matches the saved state.
+//! Members that all start on empty volumes bootstrap an empty cluster with the old id. A *bootstrap id* (`formation` in
+//! the manifest) identifies each bootstrap, so that pruning doesn't discard real backups in favour of newer, empty
+//! ones. Before a dump, the client stores it in the reference `blockraft/formation`, unless that exists. The manifest
+//! takes the number from the dump, so it always matches the saved state.
 //!
-//! A fresh cluster gets a random number. A cluster with earlier backups gets the time of the last one, which lets a restore
-//! treat old and new backups as one history. Pruning doesn't rely on that link: backups without a number may come from
-//! several formations, and count as a separate one. Checkpoints need no number, because each attachment has its own prefix.
+//! A fresh cluster gets a random number. A cluster with earlier backups gets the time of the last one, which lets a
+//! restore treat old and new backups as one history. Pruning doesn't rely on that link: backups without a number may
+//! come from several bootstraps, and count as a separate one. Checkpoints need no number, because each attachment has
+//! its own prefix.
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
@@ -15,14 +16,14 @@ use blockraft_node_core::packs::manifest::BackupManifest;
 
 use crate::backup::repository::lineage;
 
-/// The formation, if this page has its reference.
+/// The bootstrap id, if this page contains its reference.
 pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
     let (_, reference) = page.references().ok()?.into_iter().find(|(name, _)| name == BOOTSTRAP_ID_REFERENCE)?;
     reference.target.record().ok()
 }
 
-/// Whether `next` is of the same formation as `one`, or of a formation that was named after a backup since `one`. That
-/// backup may have gone to another target. A restored cluster continues its original too.
+/// Whether `next` has the same bootstrap id as `one`, or an id that is the time of a backup made since `one`. That
+/// backup may be in another repository. A restored cluster also continues its original.
 pub(crate) fn continues(one: &BackupManifest, next: &BackupManifest) -> bool {
     let is_named_since = next.formation.is_some_and(|time| (one.time..=next.time).contains(&time));
     let is_same_bootstrap_id = one.formation == next.formation || (one.formation.is_none() && is_named_since);
@@ -31,6 +32,6 @@ pub(crate) fn continues(one: &BackupManifest, next: &BackupManifest) -> bool {
 
 /// The reference whose [record](blockraft_catalog::ReferenceTarget::record) becomes [`BackupManifest::formation`].
 ///
-/// A [`Source`](crate::backup::repository::BackupSource) sets it once, before a dump: to the time of the cluster's last backup, or without one to a
-/// random number.
+/// A [`BackupSource`](crate::backup::repository::BackupSource) sets it once, before a dump: to the time of the
+/// cluster's last backup, or without one to a random number.
 pub const BOOTSTRAP_ID_REFERENCE: &str = Reserved::Formation.prefix();

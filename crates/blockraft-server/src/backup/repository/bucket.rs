@@ -1,4 +1,5 @@
-//! The folders of clusters in a bucket. Each is a repository whose backups are checkpoints, and only its cluster writes there.
+//! The prefixes of clusters in a bucket. Each prefix is a repository whose backups are checkpoints, and only its
+//! cluster writes there.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::opened::Repository;
 
 impl Repository {
-    /// Whether the store is the folder of a cluster.
+    /// Whether the store is a cluster's bucket prefix.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -22,7 +23,8 @@ impl Repository {
             || self.list().await?.backups.iter().any(|backup| backup.is_checkpoint))
     }
 
-    /// In a store without backups: the name of the only cluster's folder that has a checkpoint. Lists the whole store then.
+    /// If the store has no backups, returns the name of the only cluster prefix that has a checkpoint. In that case,
+    /// lists the whole store.
     ///
     /// # Errors
     /// [`BackupError::SeveralPrefixes`], or [`BackupError::Store`].
@@ -37,7 +39,8 @@ impl Repository {
         Ok(prefixes.pop().map(|(name, _)| name))
     }
 
-    /// The clusters' folders with a saved state, each with the id of the newest, in the order of those ids. Lists the whole store.
+    /// The cluster prefixes that have a saved state, each with the id of its newest state, sorted by those ids. Lists
+    /// the whole store.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -48,7 +51,7 @@ impl Repository {
         let mut newest = BTreeMap::<String, String>::new();
         while let Some(object) = objects.next().await {
             let key = match object {
-                // Such as `lost+found`.
+                // Skip directories that may not be listed, such as `lost+found`.
                 Err(error) if error.kind() == ErrorKind::Refused => continue,
                 object => object?.key,
             };
@@ -85,13 +88,13 @@ impl Repository {
         Ok(Some(address.to_owned()))
     }
 
-    /// Keeps writers out of a cluster's folder, whose packs hold live blocks.
+    /// Fails if the store is a cluster's prefix. Other writers must stay out, because its packs hold live blocks.
     pub(crate) async fn refuse_bucket(&self) -> Result<(), BackupError> {
         if self.is_cluster_prefix().await? { Err(BackupError::BucketOfCluster) } else { Ok(()) }
     }
 }
 
-/// The folder and the id in the key of the manifest of a checkpoint or restore point.
+/// Extracts the prefix and the id from the manifest key of a checkpoint or restore point.
 fn checkpoint_of(key: &str) -> Option<(&str, String)> {
     let (prefix, rest) = key.split_once('/')?;
     let id =

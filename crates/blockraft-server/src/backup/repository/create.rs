@@ -39,7 +39,7 @@ pub struct CreatedBackup {
     pub lost: Vec<Multihash>,
     /// The bytes of the earlier packs that were read again.
     pub reread_bytes: u64,
-    /// The keys of those that were damaged. Their blocks were copied again, as far as the source still has them.
+    /// The keys of the reread packs that were damaged. Their blocks were copied again, if the source still has them.
     pub damaged_packs: Vec<String>,
 }
 
@@ -112,7 +112,7 @@ impl Repository {
             new_blocks += lacking.count - missing.count;
             written_bytes += written;
             let earlier = std::mem::replace(&mut missed, missing);
-            // The next state lacks the deleted blocks, and has few new ones.
+            // Try again with a new dump, which lacks the deleted blocks and has few new ones.
             let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
             if let (Some(&first), OnMissingBlocks::Fail) = (lost.first(), on_missing) {
                 return Err(BackupError::Lost { blocks: missed.count, first });
@@ -153,7 +153,8 @@ impl Repository {
             blocks.resize(batch.len(), None);
             Ok::<Vec<_>, BackupError>(batch.into_iter().zip(blocks).collect())
         };
-        // A request begins only with a place for its answer. So no request runs out of time while an upload is slow.
+        // A request starts only when the channel has a slot for its response. So no request times out while an upload
+        // is slow.
         let (response_sender, mut response_receiver) = mpsc::channel(REQUESTS_MAX);
         let fetching = async move {
             let permits = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {
@@ -242,7 +243,8 @@ async fn read_dump(
     Ok(Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 
-/// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.
+/// The first blocks of `missed` that an earlier dump also missed, with the same block record. Such a block wasn't
+/// deleted: it is lost.
 fn missed_twice(earlier: &SortedEntries, missed: &SortedEntries) -> std::io::Result<Option<Vec<Multihash>>> {
     let mut earlier = earlier.cursor();
     let mut missed = missed.cursor();
@@ -263,7 +265,7 @@ fn joins_request(batch: &[BlockEntry], next: &BlockEntry) -> bool {
     batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
 }
 
-/// States of the cluster that one call tries.
+/// The maximum number of dumps that one call tries.
 const PASSES_MAX: usize = 10;
 
 const LISTED_MAX: usize = 10_000;

@@ -101,5 +101,5 @@ async fn has_notice(raw: &dyn ObjectStore) -> Result<bool, BackupError> {
 /// Part of the format: never change it.
 const NOTICE: &str = "These blockraft backups are encrypted. This file keeps older releases from writing here.\n";
 
-/// Objects of each directory on which a key is tried.
+/// The maximum number of objects per directory on which a key is tried.
 const SAMPLES_MAX: usize = 8;

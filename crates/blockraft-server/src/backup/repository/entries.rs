@@ -12,7 +12,7 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 
-/// A block and its place.
+/// A block and its location in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct BlockEntry {
     pub(crate) name: Multihash,
@@ -67,7 +67,7 @@ impl BlockEntry {
 }
 
 impl SortKey {
-    /// The part of the key that comes before the entry's own order.
+    /// The leading part of the sort key, which is compared before the entry itself.
     const fn rank(self, entry: &BlockEntry) -> (u64, u32) {
         match self {
             Self::Name => (0, 0),
@@ -119,7 +119,7 @@ impl SortedEntries {
         self.range(0..self.count)
     }
 
-    /// The entries of one block in a list by name.
+    /// Finds the entries of one block. The list must be sorted by multihash.
     pub(crate) fn find(&self, name: &Multihash) -> io::Result<Vec<BlockEntry>> {
         let mut first = 0;
         let mut end = self.count;
@@ -163,13 +163,13 @@ impl EntryCursor {
         Ok(self.ahead.next())
     }
 
-    /// Moves forward in a list by name, and takes the first entry of the block.
+    /// Advances to the block and returns its first entry. The list must be sorted by multihash.
     pub(crate) fn seek(&mut self, name: &Multihash) -> io::Result<Option<BlockEntry>> {
         while self.next_if(|entry| entry.name < *name)?.is_some() {}
         self.next_if(|entry| entry.name == *name)
     }
 
-    /// Cuts the entries into batches. `joins` says whether a batch, which isn't empty, takes the next entry.
+    /// Splits the entries into batches. `joins` decides whether the next entry is added to a non-empty batch.
     pub(crate) fn batches(
         mut self,
         joins: fn(&[BlockEntry], &BlockEntry) -> bool,

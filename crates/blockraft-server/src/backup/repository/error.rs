@@ -9,7 +9,7 @@ use thiserror::Error;
 /// The error of a source or a destination.
 pub type ErrorSource = Box<dyn std::error::Error + Send + Sync>;
 
-/// A failed operation. Backups that were whole before, and weren't to be removed, are still whole.
+/// Why a backup operation failed. Backups that were intact before, and weren't selected for removal, are still intact.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum BackupError {
@@ -25,7 +25,7 @@ pub enum BackupError {
     /// The restored data couldn't be written.
     #[error("writing the restored data")]
     Destination(#[source] ErrorSource),
-    /// Each state of the cluster was gone before all its blocks were copied.
+    /// In every pass, the cluster's dump became unavailable or outdated before all its blocks were copied.
     #[error("the cluster changed faster than it was copied; repeat the backup, which keeps the copied blocks")]
     Outrun,
     /// The store holds no backup.
@@ -43,7 +43,7 @@ pub enum BackupError {
         /// The id of the oldest.
         oldest: String,
     },
-    /// The newest backup can't be told.
+    /// It can't be determined which backup is the newest.
     #[error("specify a backup: they come from several clusters or bootstraps, or a clock or cluster was rolled back")]
     Ambiguous,
     /// The manifest or the catalog of a backup can't be read.
@@ -70,7 +70,7 @@ pub enum BackupError {
         /// One of the blocks.
         first: Multihash,
     },
-    /// A prune would keep a backup that lacks blocks, and perhaps remove the last whole one.
+    /// A prune would keep a backup that lacks blocks, and perhaps remove the last complete one.
     #[error("nothing is pruned while backup {id}, which is retained, lacks blocks")]
     KeptIncomplete {
         /// The backup.
@@ -88,13 +88,13 @@ pub enum BackupError {
     /// The store holds no backups, but the checkpoints of several clusters or attachments.
     #[error("several cluster prefixes have checkpoints: specify one prefix")]
     SeveralPrefixes {
-        /// The name of each folder and the id of its newest checkpoint, oldest first.
+        /// The name of each prefix and the id of its newest checkpoint, oldest first.
         prefixes: Vec<(String, String)>,
     },
     /// All backups were removed while they were checked.
     #[error("the backups were replaced while they were checked; repeat the command")]
     Replaced,
-    /// Pruning excludes all other writers.
+    /// Another run holds a conflicting lock. A prune excludes all other writers.
     #[error("another run was active {seconds} s ago, and holds the lock {key}")]
     Locked {
         /// The lock.
@@ -102,10 +102,10 @@ pub enum BackupError {
         /// The time since the lock was renewed.
         seconds: u64,
     },
-    /// Another run took this run for dead.
+    /// Another run presumed this run dead, and removed its lock.
     #[error("another run broke the lock of this run; check the clocks of both machines, and repeat the command")]
     LockLost,
-    /// A new pack was read back with other bytes.
+    /// A new pack had different bytes when it was read back.
     #[error("{key} differs from what was just written: check the disks of the store")]
     NotStored {
         /// The object.

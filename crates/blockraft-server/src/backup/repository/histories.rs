@@ -13,9 +13,9 @@ use blockraft_objects::ObjectStore;
 
 use crate::backup::repository::error::BackupError;
 
-/// Where forced recoveries and takeovers have left the old cluster's history in a prefix.
+/// The points at which forced recoveries and takeovers have forked from the old cluster's history in a prefix.
 ///
-/// The states of both histories lie side by side until the old ones are deleted, and their times don't tell them apart.
+/// The prefix holds the states of both histories until the old ones are deleted, and their times don't tell them apart.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryForks {
     /// For each epoch, its last state that an adopted history continues.
@@ -32,7 +32,7 @@ impl HistoryForks {
             return Ok(histories);
         }
         let adoptions = list(store, ADOPTIONS, epoch_of).await?;
-        // The notices of an epoch without states don't count: an operator gives up a history by deleting its states.
+        // Ignore the notices of an epoch that has no states: an operator discards a history by deleting its states.
         let mut epochs = BTreeSet::new();
         for directory in [MANIFESTS, POINTS] {
             epochs.extend(list(store, directory, |name| epoch_of(&manifest::parse_id(name)?)).await?.into_keys());

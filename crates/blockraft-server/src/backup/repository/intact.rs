@@ -53,7 +53,7 @@ pub struct NewestIntactState {
 #[derive(Default)]
 pub(crate) struct UnrecoverableBlocks {
     pub(crate) missing_blocks: MissingBlocks,
-    /// The one that was stored first, with its log index.
+    /// The oldest of these blocks, with its log index.
     oldest: Option<(LogIndex, Multihash)>,
     /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
     pub(crate) ipns_keys: Vec<String>,
@@ -176,7 +176,7 @@ impl Repository {
         }
     }
 
-    /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
+    /// Hashes all copies. Returns the intact ones, sorted by multihash, and adds the packs of the others to `damaged`.
     pub(crate) async fn intact_copies(
         &self,
         inventory: &Arc<PackInventory>,

@@ -1,4 +1,4 @@
-//! The packs of a repository, and the places of all blocks.
+//! The packs of a repository, and the locations of all blocks.
 
 use std::sync::Arc;
 
@@ -85,5 +85,5 @@ async fn rebuild(store: &dyn ObjectStore, pack: StoredPack, access: IndexAccess)
     Ok(index)
 }
 
-/// Indexes that are read at a time.
+/// The maximum number of indexes that are read concurrently.
 const READS_MAX: usize = 16;

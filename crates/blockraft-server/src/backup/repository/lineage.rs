@@ -1,8 +1,8 @@
 //! Links the backups of a restored cluster to those of its original.
 //!
-//! A restore or a takeover stores the original's id and the restored position in a reference, which later restores keep.
-//! Each manifest copies these references from its dump, so the link survives when the backups in between are pruned. The
-//! formation is restored too, so all related clusters share it.
+//! A restore or a takeover stores the original's id and the restored position in a reference, which later restores
+//! keep. Each manifest copies these references from its dump, so the link survives when the backups in between are
+//! pruned. The bootstrap id is restored too, so all related clusters share it.
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;

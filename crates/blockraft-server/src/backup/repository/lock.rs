@@ -1,7 +1,8 @@
-//! Keeps pruning apart from other writers, without conditional writes.
+//! A lock that excludes other writers during a prune, and needs no conditional writes.
 //!
-//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes
-//! expired locks. No key is written again once it counts, so the owner of a removed lock finds out at the next check.
+//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes expired
+//! locks. A lock's key is never written again once the lock is held, so the owner of a removed lock finds out at the
+//! next check.
 //!
 //! Some S3 servers lack conditional writes. A backup whose lock was broken deletes its manifest, and a prune checks its
 //! lock before each delete. If a live process is wrongly presumed dead, two races remain, each one request long: a delete
@@ -31,7 +32,7 @@ pub(crate) enum LockPurpose {
 /// A stored object `locks/PURPOSE-TIME-RANDOM`.
 pub(crate) struct RepositoryLock<'a> {
     store: Arc<dyn ObjectStore>,
-    /// The store without patience.
+    /// The store without retries during an outage.
     direct: &'a dyn ObjectStore,
     outage_retry: &'a OutageRetry,
     begun: Instant,
@@ -70,7 +71,7 @@ impl<'a> RepositoryLock<'a> {
             }
         };
         let done = guarded.await;
-        // A run that an outage has ended doesn't wait a second time.
+        // If the run has failed, perhaps from an outage, unlock without waiting for the store a second time.
         let store = if done.is_ok() { &*self.store } else { self.direct };
         let _expires_otherwise = store.delete(&self.key.lock().await).await;
         done
@@ -119,7 +120,7 @@ impl<'a> RepositoryLock<'a> {
     }
 
     async fn keep_fresh(&self) -> BackupError {
-        // A key whose put has waited for an outage is old at once.
+        // Count from the start: if the lock's put was delayed by an outage, the lock needs renewing at once.
         let mut renewals = interval_at(self.begun + RENEWED_EVERY, RENEWED_EVERY);
         renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -179,7 +180,8 @@ impl LockKey {
         is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
     }
 
-    /// A lock from a clock that is ahead ages from its first sight. A living run would soon use another key.
+    /// The time from which the lock's age is counted. A lock dated in the future ages from when it was first seen,
+    /// because a live run would soon renew it under another key.
     fn aging_since(&self, notes: &[Self], now: u64) -> Option<u64> {
         if self.time <= now + RENEWED_EVERY.as_secs() {
             return Some(self.time);

@@ -1,4 +1,5 @@
-//! Reads blocks by name. A walk of a graph asks for neighbours at different times, so they come from cached pages.
+//! Reads blocks by multihash. A DAG walk requests neighbouring blocks at different times, so they are served from
+//! cached pages.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -57,7 +58,7 @@ impl NamedBlocks {
         Ok(names.iter().map(|name| found.get(name).cloned()).collect())
     }
 
-    /// A long span that is mostly wanted has a request of its own.
+    /// Reads the blocks of a span. A long span whose bytes are mostly needed gets its own request.
     async fn span(&self, entries: Vec<BlockEntry>) -> Result<SpanBlocks, BackupError> {
         let wanted: u64 = entries.iter().map(|entry| u64::from(entry.length)).sum();
         let extent =
@@ -81,7 +82,7 @@ impl NamedBlocks {
         Ok((entry, Block::verify(entry.name, bytes).ok()))
     }
 
-    /// Empty if the pack is gone.
+    /// Reads one page of a pack. The page is empty if the pack no longer exists.
     fn page(&self, pack: StoredPack, start: u64) -> SharedPageRead {
         let mut pages = self.pages.lock().unwrap_or_else(PoisonError::into_inner);
         let page_key = (pack.id, start);

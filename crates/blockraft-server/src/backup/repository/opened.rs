@@ -22,7 +22,7 @@ use crate::backup::repository::{bootstrap_id, catalog_chunks, lock, points};
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
 pub struct Repository {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The store without patience.
+    /// The store without retries during an outage.
     pub(crate) direct: Arc<dyn ObjectStore>,
     /// The store without timeouts, retries and encryption.
     pub(crate) raw: Arc<dyn ObjectStore>,
@@ -60,7 +60,7 @@ impl Repository {
         }
     }
 
-    /// Reports the bytes done and the bytes in all, while blocks are copied or read.
+    /// Sets a callback that gets the completed and the total bytes while blocks are copied or read.
     #[must_use]
     pub fn on_progress(self, report: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
         Self { progress: Box::new(report), ..self }
@@ -95,13 +95,13 @@ impl Repository {
         self.key.is_some()
     }
 
-    /// The patience of this repository, for other stores of the same job.
+    /// This repository's retry policy for outages, for use with other stores of the same job.
     #[must_use]
     pub const fn outage_retry(&self) -> &OutageRetry {
         &self.outage_retry
     }
 
-    /// Takes the locks of other runs for dead at once, and not ten minutes after their last renewal.
+    /// Treats the locks of other runs as expired at once, instead of ten minutes after their last renewal.
     #[must_use]
     pub fn breaking_locks(self) -> Self {
         Self { lock_lifetime: Duration::ZERO, ..self }
@@ -138,7 +138,7 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The ids of the restore points in the folder of a cluster, oldest first.
+    /// The ids of the restore points in a cluster's prefix, oldest first.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -146,8 +146,8 @@ impl Repository {
         points::ids(&*self.store).await
     }
 
-    /// Tells which states a forced recovery or a takeover has left behind. [`list`](Self::list) and
-    /// [`points`](Self::points) include those states.
+    /// Finds the states that belong to a history from which a forced recovery or a takeover has forked.
+    /// [`list`](Self::list) and [`points`](Self::points) include those states.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -155,7 +155,7 @@ impl Repository {
         HistoryForks::read(&*self.store).await
     }
 
-    /// The backups that `is_wanted`.
+    /// Lists the backups whose id satisfies `is_wanted`.
     async fn list_wanted(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Listing, BackupError> {
         let mut listing = self.list().await?;
         listing.backups.retain(|backup| is_wanted(&backup.id));
@@ -163,8 +163,8 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The backup or restore point `id`. Without an id: the backups that aren't discarded, and behind them the newest such
-    /// point, unless it is among the backups.
+    /// The backup or restore point `id`. Without an id: the backups that aren't discarded, followed by the newest
+    /// restore point that isn't discarded, unless it is among the backups.
     pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
         let histories = if id.is_some() { HistoryForks::default() } else { self.histories().await? };
         let is_wanted = |other: &str| id.map_or_else(|| !histories.is_discarded(other), |id| id == other);
@@ -192,7 +192,7 @@ impl Repository {
         ids.retain(|id| !histories.is_discarded(id));
         ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
         backups.retain(|backup| backup.time <= time);
-        // The checkpoints of one folder follow each other.
+        // The checkpoints of one prefix always form a single sequence.
         if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !bootstrap_id::continues(&pair[0], &pair[1])) {
             return Err(BackupError::Ambiguous);
         }
@@ -206,7 +206,7 @@ impl Repository {
     /// The backup or restore point `id`, or the newest that isn't [discarded](HistoryForks::is_discarded).
     ///
     /// # Errors
-    /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
+    /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be determined.
     pub async fn find(&self, id: Option<&str>) -> Result<BackupManifest, BackupError> {
         let Listing { mut backups, unreadable } = self.list_with_point(id).await?;
         if let Some((_, error)) = unreadable.into_iter().next() {
@@ -252,7 +252,8 @@ impl fmt::Debug for Repository {
     }
 }
 
-/// The two orders of a cluster's backups. They differ after a wrong clock, or after a start from an old data directory.
+/// The two ways to sort a cluster's backups: by time and by log position. They differ after a wrong clock, or after a
+/// start from an old data directory.
 pub(crate) const ORDERS: [fn(&BackupManifest, &BackupManifest) -> Ordering; 2] = [
     |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
     |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
@@ -261,5 +262,5 @@ pub(crate) const ORDERS: [fn(&BackupManifest, &BackupManifest) -> Ordering; 2] =
 /// The end of the year 9999, the last that an id can name.
 const TIME_MAX: u64 = 253_402_300_799;
 
-/// Manifests that are read at a time.
+/// The maximum number of manifests that are read concurrently.
 const READS_MAX: usize = 16;

@@ -31,13 +31,14 @@ impl OutageRetry {
         Self { limit, report: Arc::new(report), reported_at: Arc::default() }
     }
 
-    /// `store`, with requests that wait. A listing keeps a digest of 16 bytes for each object.
+    /// Wraps `store`, so that its requests are retried during an outage. A listing keeps a 16-byte digest for each
+    /// object.
     #[must_use]
     pub fn around(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
         if self.limit.is_zero() { store } else { Arc::new(RetryingStore { store, outage_retry: self.clone() }) }
     }
 
-    /// Pauses before the next attempt, or gives `error` back. `since` keeps the time of the request's first failure.
+    /// Pauses before the next attempt, or returns `error`. `since` keeps the time of the request's first failure.
     pub(crate) async fn wait(&self, error: ObjectError, since: &mut Option<Instant>) -> Result<(), ObjectError> {
         if !error.is_outage() || self.limit.is_zero() {
             return Err(error);
@@ -128,7 +129,7 @@ impl ObjectStore for RetryingStore {
     }
 }
 
-/// A listing that begins again after an outage, and shows no object twice. The seam promises no order.
+/// A listing that restarts after an outage, and returns no object twice. `ObjectStore` promises no listing order.
 struct RetryingListing {
     of: RetryingStore,
     prefix: String,

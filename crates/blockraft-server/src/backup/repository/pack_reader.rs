@@ -15,7 +15,7 @@ use crate::backup::repository::inventory::PackInventory;
 pub(crate) type SpanBlocks = Vec<(BlockEntry, Option<Block>)>;
 
 impl PackInventory {
-    /// Reads the copies of a list by place, some spans ahead.
+    /// Reads the copies in a list that is sorted by location, and prefetches a few spans.
     pub(crate) fn spans(
         self: &Arc<Self>,
         wanted: &SortedEntries,
@@ -69,7 +69,7 @@ const SPAN_BYTES_MAX: u64 = 8 << 20;
 
 const SPAN_BLOCKS_MAX: usize = 8_192;
 
-/// Reading so many unwanted bytes is cheaper than another request.
+/// Reading up to this many unneeded bytes is cheaper than another request.
 const GAP_BYTES_MAX: u64 = 256 << 10;
 
 const SPANS_AHEAD: usize = 4;

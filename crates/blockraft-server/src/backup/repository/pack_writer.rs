@@ -23,7 +23,7 @@ pub(crate) struct PackWriter {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UploadCheck {
     Acknowledged,
-    /// For blocks whose other copy is about to be removed.
+    /// The pack is read back and compared. Used for blocks whose other copy is about to be removed.
     ReadBack,
 }
 
@@ -49,7 +49,7 @@ impl PackWriter {
         Ok(self.bytes)
     }
 
-    /// Begins the upload of the open pack, and waits until at most `left` uploads are under way.
+    /// Begins the upload of the open pack, and waits until at most `left` uploads are in progress.
     async fn upload(&mut self, left: usize) -> Result<(), BackupError> {
         if let Some((pack, index)) = self.open.take().map(OpenPack::close) {
             let store = Arc::clone(&self.store);
@@ -80,5 +80,5 @@ impl PackWriter {
 /// Tests fill many packs with few blocks.
 const PACK_BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
 
-/// Uploads while another pack fills.
+/// The maximum number of uploads in flight while the next pack fills.
 const UPLOADS_MAX: usize = 1;

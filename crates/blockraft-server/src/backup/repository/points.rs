@@ -1,4 +1,4 @@
-//! The restore points in the folder of a cluster. There are many, so only single manifests are read.
+//! The restore points in a cluster's prefix. There are many, so only single manifests are read.
 
 use blockraft_node_core::packs::layout::{FormatError, POINTS, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
@@ -11,7 +11,7 @@ pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupEr
     Ok(list(store, POINTS, manifest::parse_id).await?.into_keys().collect())
 }
 
-/// The id and the manifest of the newest point that `is_wanted`.
+/// The id and the manifest of the newest point that satisfies `is_wanted`.
 pub(crate) async fn find(
     store: &dyn ObjectStore,
     is_wanted: impl Fn(&str) -> bool,

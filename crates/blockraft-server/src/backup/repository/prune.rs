@@ -1,6 +1,6 @@
 //! Removes backups and unused blocks.
 //!
-//! Manifests go first. A pack goes once the needed blocks were read back from new packs.
+//! Manifests are deleted first. A pack is deleted once its needed blocks have been read back from new packs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub struct PruneReport {
 struct PrunePlan {
     unused: Vec<StoredPack>,
     rewritten: Vec<StoredPack>,
-    /// One copy of each needed block of the rewritten packs, by place.
+    /// One copy of each needed block of the rewritten packs, sorted by location.
     moved: SortedEntries,
 }
 
@@ -69,7 +69,7 @@ impl Repository {
     /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
     /// more than its [lost blocks](BackupManifest::lost_blocks).
     pub async fn prune(&self, retention: &RetentionPolicy) -> Result<PruneReport, BackupError> {
-        // A wrong store gets no lock.
+        // Check first, so that no lock is written into the wrong kind of store.
         self.refuse_bucket().await?;
         retention.split(self.list().await?, now())?;
         let lock = RepositoryLock::store(&self.direct, self.outage_retry(), LockPurpose::Prune).await?;
@@ -93,7 +93,7 @@ impl Repository {
         for prefix in [PACKS, INDEXES, CATALOGS, MANIFESTS] {
             self.store.remove_unfinished_of(prefix, is_own).await?;
         }
-        // Unused packs go before any pack is written: the store may be full.
+        // Unused packs are deleted before any pack is written, because the store may be full.
         freed_bytes += self.delete_packs(lock, &unused).await?;
         let written = self.repack(&inventory, &moved).await?;
         freed_bytes += self.delete_packs(lock, &rewritten).await?;
@@ -208,8 +208,8 @@ fn backup_of_chunk(name: &str) -> Option<String> {
     manifest::parse_id(id).filter(|_| is_number || number == swarm_keys::SUFFIX)
 }
 
-/// Rewrites mostly unused packs, and packs with duplicates: only a read tells which of two
-/// copies is sound.
+/// Plans to rewrite mostly unused packs, and packs with duplicates, because only a read shows which of two copies is
+/// intact.
 fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> {
     let needed_blocks = || {
         let mut next = 0;
@@ -250,5 +250,5 @@ fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> 
     Ok(PrunePlan { unused, rewritten: rewritten.into_values().collect(), moved: moved.finish()? })
 }
 
-/// The header of a pack, which no rewrite saves.
+/// The maximum size of a pack's header, which a rewrite can't free.
 const HEADER_BYTES_MAX: u64 = 128;

@@ -22,7 +22,7 @@ use crate::backup::repository::opened::Repository;
 
 /// The result of [`Repository::recheck`].
 pub(crate) struct RecheckReport {
-    /// For the manifest.
+    /// The progress to record in the new manifest.
     pub(crate) record: RecheckProgress,
     pub(crate) bytes: u64,
     /// The keys of the packs that have lost a block.
@@ -35,7 +35,7 @@ pub(crate) struct RecheckReport {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnUnreadable {
     Fail,
-    /// Lists none of its blocks, so that one bad sector doesn't prevent all further backups.
+    /// Drops all the pack's blocks from its index, so that one bad sector doesn't prevent all further backups.
     DropBlocks,
 }
 
@@ -98,7 +98,7 @@ impl Repository {
                 copies.next_if(|entry| entry.group == group)?
             {
                 listed += 1;
-                // A scan doesn't get past a damaged length.
+                // Check the indexed blocks too, because a scan of the pack stops at a damaged length field.
                 let body = bytes.get(offset as usize..entry.end() as usize);
                 if intact.contains(&(name, offset, length)) || body.is_some_and(|body| name.names(body)) {
                     intact.insert((name, offset, length));
@@ -129,7 +129,7 @@ async fn read_pack(
         Err(error) if on_unreadable == OnUnreadable::DropBlocks && may_be_damage(&error) => {}
         result => return result.map(Option::unwrap_or_default),
     }
-    // The pack is to blame only if it fails again, while the store serves another object.
+    // The pack counts as damaged only if it fails again while the store can serve another object.
     read(store, &pack.id.index_key(), 0..1).await?;
     match read(store, &key, 0..pack.bytes).await {
         Err(error) if may_be_damage(&error) => Ok(Bytes::new()),
@@ -177,8 +177,8 @@ const ROUND_SECONDS: u64 = 30 * DAY_SECONDS;
 /// Limits a run to a quarter of the packs. So weekly backups still finish a round in time.
 const SHARE_SECONDS_MAX: u64 = ROUND_SECONDS / 4;
 
-/// Every run rereads so much, and so all of a small repository. Tests have small packs.
+/// Every run rereads at least this many bytes, so it rereads a small repository completely. Tests have small packs.
 pub(crate) const SHARE_BYTES_MIN: u64 = if cfg!(test) { 16 << 10 } else { 1 << 30 };
 
-/// Packs that are read at a time.
+/// The maximum number of packs that are read concurrently.
 const READS_MAX: usize = 2;

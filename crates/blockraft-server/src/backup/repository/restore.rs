@@ -27,7 +27,7 @@ pub struct MissingBlocks {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OnMissingBlocks {
-    /// Ends with [`BackupError::Incomplete`] or [`BackupError::Lost`].
+    /// Fails with [`BackupError::Incomplete`] or [`BackupError::Lost`].
     #[default]
     Fail,
     /// Copies all other blocks.
@@ -95,7 +95,7 @@ impl Repository {
         Ok(missing_blocks)
     }
 
-    /// Read access to the blocks of all backups, for example to export a graph.
+    /// Read access to the blocks of all backups, for example to export a DAG.
     ///
     /// # Errors
     /// See [`BackupError`].

@@ -11,10 +11,10 @@ use crate::backup::repository::opened::{Listing, ORDERS};
 
 /// The rules of a prune. By default, all backups stay.
 ///
-/// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove), and so does
-/// the newest that has no [lost blocks](BackupManifest::lost_blocks). The last backup with a peer or IPNS key stays until a later
-/// one has keys, and none [missing](BackupManifest::missing_keys).
-/// Each [formation](BackupManifest::formation) counts as a cluster, and so do the backups without one.
+/// A backup stays if any rule matches. The newest backup of each cluster is removed only [by name](Self::remove), and
+/// so is the newest that has no [lost blocks](BackupManifest::lost_blocks). The last backup with a peer or IPNS key
+/// stays until a later one has keys, and none [missing](BackupManifest::missing_keys). Each [bootstrap
+/// id](BackupManifest::formation) counts as a cluster, and so do the backups without one.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct RetentionPolicy {
@@ -47,7 +47,7 @@ impl RetentionPolicy {
         Self { crosses_restores: true, ..self }
     }
 
-    /// Removes the backup `id`, sound or damaged, before the other rules apply.
+    /// Removes the backup `id`, intact or damaged, before the other rules apply.
     pub fn remove(mut self, id: impl Into<String>) -> Self {
         self.removed.insert(id.into());
         self
@@ -83,7 +83,8 @@ impl RetentionPolicy {
         Ok((backups, ids.into_iter().collect()))
     }
 
-    /// The backups of each cluster, newest first, once for each of the [`ORDERS`]. Leaves out those removed by name.
+    /// The backups of each cluster, newest first, once for each of the [`ORDERS`]. Leaves out the backups removed by
+    /// name.
     pub(crate) fn histories<'a>(&self, backups: &'a [BackupManifest]) -> Vec<Vec<&'a BackupManifest>> {
         let backups = Vec::from_iter(backups.iter().filter(|backup| !self.removed.contains(&backup.id)));
         let sorted = ORDERS.map(|order| {

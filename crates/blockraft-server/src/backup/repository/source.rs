@@ -29,7 +29,7 @@ pub trait BackupSource: Send + Sync {
     /// A call names a single block, or at most 512 blocks of 4 MiB in all.
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource>;
 
-    /// The peer and IPNS keys, and a sentence for each that is missing. Only an encrypted repository asks for them.
+    /// The peer and IPNS keys, and a message for each missing key. Only an encrypted repository asks for them.
     #[doc(hidden)]
     async fn swarm_keys(&self) -> (Vec<SwarmKey>, Vec<String>) {
         (Vec::new(), Vec::new())
@@ -73,6 +73,6 @@ pub enum SourcePage {
     Next(Bytes),
     /// The dump has no more pages.
     End,
-    /// The dump has ended early, for example with its node.
+    /// The dump has ended early, for example because its node stopped.
     Lost,
 }

@@ -9,14 +9,14 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::opened::Repository;
 use crate::backup::repository::source::{BackupSource, SwarmKey};
 
-/// A store that encrypts. Nothing else asks a source for keys, or serializes them.
+/// An encrypting store. Only this type asks a source for keys and serializes them.
 pub(crate) struct KeyStore<'a>(&'a dyn ObjectStore);
 
 /// The name, the holder and the secret of a key.
 type StoredSwarmKey = (String, u64, Vec<u8>);
 
 impl<'a> KeyStore<'a> {
-    /// `None` for a clear repository.
+    /// `None` for an unencrypted repository.
     pub(crate) fn of(repository: &'a Repository) -> Option<Self> {
         repository.is_encrypted().then(|| Self(&*repository.store))
     }
@@ -60,8 +60,8 @@ impl Repository {
     /// The keys that a cluster may still need, each with the newest backup that has it. `history` is newest first.
     ///
     /// The search in a cluster ends with the first backup that has all keys of its time, since that cluster deleted any
-    /// other key on purpose. It goes on for the IPNS keys of the cluster's ancestors, which a restore may have left out.
-    /// It skips damaged keys, so that they can be pruned.
+    /// other key on purpose. It continues for the IPNS keys of the cluster's ancestors, which a restore may have left
+    /// out. It skips damaged keys, so that they can be pruned.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -99,7 +99,7 @@ fn object_key(id: &str) -> String {
     format!("{CATALOGS}/{id}.{SUFFIX}")
 }
 
-/// Stands in the place of a chunk's number, so that the keys are pruned with the catalog.
+/// Replaces the chunk number in the object's key, so that the keys are pruned with the catalog.
 pub(crate) const SUFFIX: &str = "keys";
 
 /// The name of a member's peer key.

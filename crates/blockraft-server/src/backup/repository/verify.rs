@@ -21,7 +21,7 @@ pub enum VerifyDepth {
     Names,
     /// Also hashes every block.
     Blocks,
-    /// Also makes the indexes list exactly the sound copies, so that the next backup copies the other blocks again.
+    /// Also makes the indexes list exactly the intact copies, so that the next backup copies the other blocks again.
     Repair,
 }
 
@@ -43,9 +43,9 @@ pub struct VerifyReport {
 impl Repository {
     /// Checks all backups, and the newest restore point.
     ///
-    /// Only [`VerifyDepth::Repair`] writes, and not into the folder of a cluster.
+    /// Only [`VerifyDepth::Repair`] writes, and never into a cluster's prefix.
     ///
-    /// Backups and unneeded packs that are removed meanwhile are no damage.
+    /// Backups and unneeded packs that are removed meanwhile don't count as damage.
     ///
     /// # Errors
     /// There is no backup, or the check couldn't be finished. Damage is a result, not an error.

@@ -1,4 +1,4 @@
-//! Many blocks in one answer, all as of the same moment.
+//! Many blocks in one response, all as of the same moment.
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::MemoryDisk;
@@ -8,8 +8,8 @@ use tokio::join;
 
 use super::{ask, config, put, result_of, service, service_of, start};
 
-/// A block is put while a batch reads it first. The answer may contain the block or not. If not, the block must be
-/// absent at the answer's position.
+/// A block is put while a batch reads it first. The response may contain the block or not. If not, the block must be
+/// absent at the response's position.
 #[tokio::test]
 async fn what_a_batch_calls_absent_is_absent_at_the_position_of_its_response() {
     let service = service(1 << 20).await;

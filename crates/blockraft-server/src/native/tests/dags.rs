@@ -1,4 +1,4 @@
-//! Imports, pins and collection through the protocol.
+//! Imports, pins and garbage collection through the protocol.
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
@@ -75,7 +75,7 @@ async fn a_pin_holds_a_dag_until_the_pin_goes() {
     assert_eq!(changed(&service, DagChange::EndImport(import)).await, DagResult::ImportExpired);
     assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, one);
 
-    // An import that is opened after a collection protects only what it finds.
+    // An import that is opened after a GC run protects only what it finds.
     put(&service, &leaves[2..]).await;
     let DagResult::ImportOpened { .. } = changed(&service, DagChange::OpenImport).await else { panic!() };
     let survey = DagOperation::Survey { after: None, limit: 100 };

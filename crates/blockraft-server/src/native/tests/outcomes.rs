@@ -1,4 +1,4 @@
-//! The outcomes of puts, deletes and turns as told to a client: never "created" where no put was carried out.
+//! The outcomes of puts, deletes and request ids as reported to a client: never "created" where no put was carried out.
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::{Node, PinExtent, PinOptions};
@@ -131,7 +131,7 @@ async fn a_request_id_that_a_delete_used_is_no_put() {
     let refusal = node.put_in(request_id(session, 1, 1), block(1)).await.unwrap_err();
     assert!(matches!(refusal, blockraft_node::WriteError::RequestIdTaken { .. }), "{refusal:?}");
 
-    // The second block has a turn of its own and is put, so "nothing was done" would not be true.
+    // The second block has its own request id and is put, so "nothing was done" would not be true.
     let two = put_in(request_id(session, 1, 1), &[block(1), block(2)]);
     assert_eq!(ask(&service, two).await, Response::Refused(Refusal::OutcomeUnknown));
 }

@@ -1,4 +1,4 @@
-//! The search for missing parts in a graph of any size.
+//! Finds the missing blocks and links in a DAG of any size.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::storage::consistent_view::{RowError, link_lookup_in};
 
 /// A walk along the recorded links, depth first and in short steps.
 ///
-/// The walk keeps the links along one path, and remembers up to 2^19 parents. In a graph with more parents, a repeated
+/// The walk keeps the links along one path, and remembers up to 2^19 parents. In a DAG with more parents, a repeated
 /// subgraph may be read again, but never so often that the work grows exponentially.
 #[derive(Debug)]
 pub struct DagCheck {
@@ -56,7 +56,7 @@ impl DagCheck {
         (self.ahead.is_empty() || self.missing.len() >= LIST_LIMIT_MAX).then_some(&self.missing)
     }
 
-    /// Examines the next vertices in the present state.
+    /// Examines the next DAG nodes in the catalog's current state.
     ///
     /// # Errors
     /// The table is damaged or can't be read.

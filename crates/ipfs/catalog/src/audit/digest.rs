@@ -8,10 +8,12 @@ use crate::storage::record::encode;
 use crate::transfer::snapshot::CatalogExport;
 
 impl CatalogExport<'_> {
-    /// A digest that is equal on all sound replicas at this position. `goes_on` is asked before each record.
+    /// A digest that is equal on all intact replicas at this position. `goes_on` is called before each record, and
+    /// cancels the scan by returning false.
     ///
-    /// The digest covers position, chain, totals and all records in force. It leaves out what depends on a replica's own
-    /// past: the slot, the format of the state record, and a snapshot under way. The chain covers the configuration.
+    /// The digest covers position, chain, totals and all current records. It leaves out what depends on a replica's own
+    /// history: the storage slot, the format of the state record, and a partly received snapshot. The chain covers the
+    /// configuration.
     ///
     /// # Errors
     /// See [`AuditError`].
@@ -39,5 +41,5 @@ fn hash(bytes: &[u8]) -> [u8; 16] {
     *Multihash::of(HashCode::Blake3, bytes).as_bytes().last_chunk().expect("BLAKE3 gives 32 bytes")
 }
 
-/// Belongs to the format: members of different releases compare their digests.
+/// Part of the format, because members of different releases compare their digests.
 const CHUNK_BYTES: usize = 64 << 10;

@@ -1,4 +1,4 @@
-//! Checks the index of pins against the pins, and each counter against the level below.
+//! Checks the pin index against the pins, and each counter against the level below it in the counter tree.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
@@ -11,7 +11,7 @@ use crate::pins::pin_reader::pins_in;
 use crate::storage::consistent_view::RowError;
 use crate::storage::record::DecodeRecordError;
 
-/// Hands each recorded number to `compare`, with the counted number and its subject.
+/// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
 pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let AuditScan { view, keys, goes_on } = scan;
     let backlog = IndexBacklog::load(view, keys)?;

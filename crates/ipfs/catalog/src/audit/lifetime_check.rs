@@ -1,4 +1,4 @@
-//! Checks the index by expiry against the pins, and that each kept version has its pin.
+//! Checks the expiry index against the pins, and that each retained version of a reference has its pin.
 
 use crate::audit::scan::{AuditError, AuditScan};
 use crate::lifetimes::records::EXPIRIES;
@@ -8,7 +8,7 @@ use crate::storage::consistent_view::{RowError, pin_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::decode;
 
-/// Hands each recorded number to `compare`, with the counted number and its subject.
+/// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
 pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let (AuditScan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
     let mut expiring = 0;

@@ -1,4 +1,4 @@
-//! Reading whether a comparison has found a fault.
+//! Reads whether a catalog comparison has found an inconsistency.
 
 use blockraft_table::table::Table;
 
@@ -7,7 +7,8 @@ use crate::reader::CatalogReader;
 use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether the members' catalogs were found unequal or miscounted, so that they don't prove any data to be unneeded.
+    /// Whether the members' catalogs were found to differ or to have wrong counts. If so, they can't be trusted to say
+    /// that data is unneeded.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -2,11 +2,11 @@
 
 use crate::references::reserved::Reserved;
 
-/// The prefix of all references of comparisons. A restored catalog has none of them.
+/// The name prefix of all references that catalog comparisons use. A restored catalog has none of them.
 pub const AUDIT_REFERENCES: &str = Reserved::Audit.prefix();
 
-/// The reference whose move begins a comparison.
+/// Setting this reference starts a catalog comparison.
 pub const AUDIT_ROUND: &str = "blockraft/audit/round";
 
-/// The reference that exists from a comparison that found a fault until one that finds none.
+/// This reference is set when a comparison finds an inconsistency, and exists until a later one finds none.
 pub const AUDIT_ALARM: &str = "blockraft/audit/alarm";

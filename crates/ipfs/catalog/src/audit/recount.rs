@@ -1,8 +1,9 @@
 //! Recomputes holds, usage and totals from pins, links and charges.
 //!
-//! Each record is checked against its neighbours: a pin refers to its root, a held parent to its links, and a bond counts
-//! the holds on its block. Sums show the records that no neighbour accounts for. Since graphs have no cycles, that needs
-//! no marks. Only immediate pins, which leave no record below their roots, are walked.
+//! Each record is checked against its neighbours: a pin refers to its root, a held parent to its links, and a
+//! `BlockRefs` record counts the holds on its block. Comparing sums reveals the records that no neighbour accounts for.
+//! Since DAGs have no cycles, no mark phase is needed. Only immediate pins, which leave no record below their roots,
+//! are walked.
 
 use core::fmt::{Arguments, Debug};
 use std::collections::BTreeMap;
@@ -38,21 +39,22 @@ use crate::tiering::pack::{BlockTotals, PackRecord};
 use crate::tiering::tier::BucketTier;
 use crate::transfer::snapshot::CatalogExport;
 
-/// The contradictions in a catalog.
+/// The inconsistencies that a recount found in a catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecountReport {
-    /// The number of contradictions.
+    /// The number of inconsistencies.
     pub faults: u64,
-    /// The first 16 of them, in words.
+    /// Descriptions of the first 16 inconsistencies.
     pub examples: Vec<String>,
 }
 
 impl CatalogExport<'_> {
-    /// Checks all holds and totals against pins, links and rows, in bounded memory. `goes_on` is asked before each record.
+    /// Checks all holds and totals against pins, links and rows, in bounded memory. `goes_on` is called before each
+    /// record, and cancels the scan by returning false.
     ///
     /// # Errors
-    /// See [`AuditError`]. A record that can't be decoded is a fault, and no error.
+    /// See [`AuditError`]. A record that can't be decoded is reported as an inconsistency, not as an error.
     pub fn recount(&self, goes_on: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
         self.recount_in_windows(WINDOW_BLOCKS, goes_on)
     }
@@ -80,16 +82,16 @@ struct Recounter<'a> {
     found: RecountReport,
 }
 
-/// What the records of pins account for.
+/// The totals computed from the pin records.
 #[derive(Default)]
 struct PinSums {
     referrers: u64,
     private_holds: u64,
-    /// The vertices that wait to be given back.
+    /// The number of DAG nodes that are waiting to be released.
     releasing: u64,
     usage: BTreeMap<Owner, OwnerUsage>,
     uncharged: BTreeMap<Owner, UnchargedBytes>,
-    /// The pairs of an owner and a root with several pins.
+    /// The number of (owner, root) pairs that have several pins.
     repeated_roots: u64,
 }
 
@@ -237,7 +239,8 @@ impl Recounter<'_> {
         Ok(())
     }
 
-    /// Checks the bonds of the window behind `after`. Returns the end of the window, unless it is the last.
+    /// Checks the `BlockRefs` records in the window after `after`. Returns the end of the window, unless it is the last
+    /// window.
     fn refs_records(
         &mut self,
         after: Option<Multihash>,
@@ -256,7 +259,7 @@ impl Recounter<'_> {
                 BlockRefs::decode(record).map_err(|source| RowError::BlockRefs { multihash: name, source })?;
             let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &block_refs)?.len() as u64;
             if has_private_holds {
-                // A pin counts once, under however many codecs it holds the block.
+                // A pin counts once, even if it holds the block under several codecs.
                 let mut previous = None;
                 this.scan.below(&keys.holds_of(&name), &mut |holder, _| {
                     let pin = holder.first_chunk::<PIN_BYTES>().copied();
@@ -272,7 +275,7 @@ impl Recounter<'_> {
         Ok(last)
     }
 
-    /// The first `window` blocks behind `after` that immediate pins cover, each with the number of these pins.
+    /// The first `window` blocks after `after` that immediate pins cover, each with the number of these pins.
     fn immediate_holds(
         &mut self,
         after: Option<Multihash>,
@@ -281,7 +284,7 @@ impl Recounter<'_> {
         let (AuditScan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
         self.each(RecordKind::BlockRefs, |this, key, record| {
             let (multihash, []) = split(key)?;
-            // The pass over the window reports a damaged bond.
+            // A damaged `BlockRefs` record is reported by the pass over the window.
             for (codec, mode) in BlockRefs::decode(record).unwrap_or_default().pins {
                 let covered = if mode == PinMode::Direct {
                     [multihash].into()
@@ -304,7 +307,8 @@ impl Recounter<'_> {
         Ok(holds)
     }
 
-    /// Adds the charges to the usage by pins, and compares the sums with the owners' records, whose tag comes later.
+    /// Adds the upload charges to the usage computed from pins, and compares the sums with the owners' records, which
+    /// come later in key order.
     fn owners(&mut self, mut usage: BTreeMap<Owner, OwnerUsage>) -> Result<(), AuditError> {
         let mut recorded = 0_u64;
         let mut counted = 0;
@@ -336,7 +340,8 @@ impl Recounter<'_> {
         Ok(())
     }
 
-    /// Adds the garbage to the waste by pin requests, and compares the sums with their records, whose tag comes later.
+    /// Adds the garbage to the uncharged bytes of pin requests, and compares the sums with the stored records, which
+    /// come later in key order.
     fn uncharged(&mut self, mut uncharged: BTreeMap<Owner, UnchargedBytes>) -> Result<(), AuditError> {
         let (AuditScan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
         self.each(RecordKind::Ledger, |this, key, record| {
@@ -426,7 +431,7 @@ impl Recounter<'_> {
         Ok(amount)
     }
 
-    /// The links of a held vertex.
+    /// The links of a held DAG node.
     fn links(&mut self, dag_node: &DagNodeId) -> Result<Vec<DagNodeId>, AuditError> {
         if let LinkLookup::Known(links) = link_lookup_in(self.scan.view, self.scan.keys, dag_node)? {
             return Ok(links.as_slice().to_vec());
@@ -447,7 +452,7 @@ impl Recounter<'_> {
         Ok(self.scan.view.get(key).map_err(|source| RowError::Table { source })?.is_some())
     }
 
-    /// Checks all records of a kind, also behind a damaged one, and returns their number.
+    /// Checks all records of a kind, continuing past damaged ones, and returns their number.
     fn each(
         &mut self,
         kind: RecordKind,
@@ -486,7 +491,7 @@ impl Recounter<'_> {
     }
 }
 
-/// The multihash of a key, and the `N` bytes behind it.
+/// The multihash of a key, and the `N` bytes after it.
 fn split<const N: usize>(key: &[u8]) -> Result<(Multihash, [u8; N]), AuditError> {
     let (name, rest) = key.split_last_chunk().ok_or(damaged(DecodeRecordError::Pin))?;
     Ok((Multihash::from_bytes(name).map_err(|source| damaged(DecodeRecordError::Key { source }))?, *rest))
@@ -499,6 +504,6 @@ const fn damaged(source: DecodeRecordError) -> AuditError {
 const EXAMPLES_MAX: usize = 16;
 const WINDOW_BLOCKS: usize = 1 << 19;
 
-/// The id of a pin in the key of a hold, and that id with the codec.
+/// The length of a pin id in the key of a hold, without and with the codec.
 const PIN_BYTES: usize = 12;
 const HOLDER_BYTES: usize = PIN_BYTES + 8;

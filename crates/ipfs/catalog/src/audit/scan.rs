@@ -1,4 +1,4 @@
-//! A pass over records in pages, which its caller can end.
+//! A paged scan of records that the caller can cancel.
 
 use blockraft_table::table::View;
 use thiserror::Error;
@@ -7,11 +7,11 @@ use crate::storage::consistent_view::{RowError, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 
-/// Why a catalog wasn't checked to its end.
+/// Why a catalog check didn't finish.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AuditError {
-    /// The caller ended the check.
+    /// The caller cancelled the check.
     #[error("the check of the catalog was cancelled")]
     Cancelled,
     /// The table couldn't be read.
@@ -26,7 +26,7 @@ pub(super) struct AuditScan<'a> {
     pub(super) goes_on: &'a dyn Fn() -> bool,
 }
 
-/// Takes the rest of a key behind the prefix, and the record.
+/// A callback that receives the part of a key after the prefix, and the record.
 pub(super) type RecordVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), AuditError>;
 
 impl AuditScan<'_> {
@@ -61,5 +61,5 @@ impl AuditScan<'_> {
 
 const PAGE: usize = 1_024;
 
-/// A record of links may take 4 MiB.
+/// The page size for link records is small, because one record may take 4 MiB.
 const LINKS_PAGE: usize = 16;

@@ -1,13 +1,13 @@
-//! Subtraction from stored counts.
+//! Saturating subtraction from stored counts, which records underflows.
 
 /// How often a count was too low for a subtraction.
 ///
-/// An underflow is no error of the apply, since every replica would stop at that entry after each start.
+/// An underflow doesn't fail the entry, because every replica would then stop at that entry again after each restart.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct UnderflowCount(pub(crate) u64);
 
 impl UnderflowCount {
-    /// Subtracts `amount`. A count that is too low becomes 0, and is noted.
+    /// Subtracts `amount`. A count that is too low becomes 0, and the underflow is recorded.
     pub(crate) const fn take(&mut self, count: &mut u64, amount: u64) {
         self.take_above(0, count, amount);
     }

@@ -7,9 +7,9 @@ use crate::storage::record::{DecodeRecordError, decode_as, encode_as};
 /// The sessions and the imports at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Clients {
-    /// The sessions, with the commands that were carried out.
+    /// The sessions, with the outcomes of their executed commands.
     pub sessions: Sessions,
-    /// The open imports, which prevent collection.
+    /// The open imports, which protect blocks from garbage collection.
     pub imports: OpenImports,
 }
 
@@ -47,8 +47,8 @@ impl Clients {
     }
 }
 
-/// The version with imports after the sessions.
+/// The encoding version in which imports follow the sessions.
 const IMPORTS_VERSION: u8 = 2;
 
-/// Three integers of the maximum size.
+/// The maximum encoded size of an import: three integers.
 const IMPORT_BYTES_MAX: usize = 32;

@@ -1,9 +1,9 @@
-//! Who keeps an import open, as its id records it.
+//! The kind of process that keeps an import open, which is encoded in the import id.
 
 use blockraft_types::{ImportId, LogIndex, RequestId};
 use serde::{Deserialize, Serialize};
 
-/// The process that keeps an import open. Nodes choose the lease by the holder.
+/// The process that keeps an import open. Nodes choose the import's lease according to its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ImportHolder {
@@ -22,7 +22,8 @@ impl ImportHolder {
 
     /// The id of the import that command `command_number` of the entry `opened` opens.
     ///
-    /// A session records a command's entry, but not its place. So the number follows from the turn, if there is one.
+    /// A session records a command's entry, but not its index within the entry. The import's number is therefore
+    /// derived from the request id, if there is one.
     #[must_use]
     pub fn import(self, opened: LogIndex, command_number: u32, request_id: Option<&RequestId>) -> ImportId {
         let serial = request_id.map_or(u64::from(command_number), |RequestId { session, sequence, .. }| {
@@ -34,10 +35,10 @@ impl ImportHolder {
     }
 }
 
-/// Above all places in an entry, which are the numbers of other imports.
+/// Greater than any command index within an entry, because other imports use that index as their number.
 const FIRST_NUMBER: u32 = 4_096;
 
-/// If two imports of one entry draw the same of so many serial numbers, the second is refused.
+/// The number of possible serial numbers. If two imports of one entry get the same one, the second is rejected.
 const SERIALS: u64 = 1 << 30;
 
 /// 2^64 divided by the golden ratio: neighbouring sessions get distant serial numbers.

@@ -1,18 +1,20 @@
-//! The table of open imports, which protect blocks from collection.
+//! The table of open imports, which protect blocks from garbage collection.
 //!
 //! Until the first [`CollectOlder`](crate::DagCommand::CollectOlder), no block is collected while an import is open.
 //! An import that began later protects only those blocks that were put, or reported as present, since the import
 //! began:
 //!
-//! - A row names the entry of the put. [`CollectOlder`](crate::DagCommand::CollectOlder) takes no row that is younger
-//!   than the oldest open import.
-//! - A put of a block that is present gives the row the age of a new one.
+//! - A block's row records the entry that put it. [`CollectOlder`](crate::DagCommand::CollectOlder) removes no row that
+//!   is newer than the oldest open import.
+//! - Putting a block that is already present resets the age of its row.
 //! - Before a node reports that an older block is present, the node [renews](crate::DagCommand::Renew) the row.
-//! - A block that loses its last pin gets the age of a new one: an import may have found the block while a pin held it.
+//! - A block's age is also reset when it loses its last pin, because an import may have found the block while a pin
+//!   held it.
 //!
 //! The table is part of the replicated state. An import stays open until a command ends it. Since the catalog has no
-//! clock, nodes measure how long an import has not been kept. A proposal to expire an import names the last entry known
-//! to have kept the import, so that a late proposal can't end an import that was kept meanwhile.
+//! clock, nodes measure the time since an import's last keep-alive. A proposal to expire an import names the last entry
+//! known to have kept the import alive, so that a late proposal can't end an import that was kept alive in the
+//! meantime.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +28,7 @@ use blockraft_table::table::{Change, KeyRange, Pair, View};
 /// The open imports at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenImports {
-    /// For each import, the last entry that opened or kept it.
+    /// For each import, the last entry that opened or kept it alive.
     open: BTreeMap<ImportId, LogIndex>,
 }
 
@@ -35,12 +37,12 @@ pub struct OpenImports {
 /// All replicas must have the same limit from the first entry on, since the result of commands depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ImportLimits {
-    /// The most open imports.
+    /// The maximum number of open imports.
     pub imports_max: usize,
 }
 
 impl OpenImports {
-    /// The last entry that opened or kept the import; `None` if the import isn't open.
+    /// The last entry that opened the import or kept it alive; `None` if the import isn't open.
     #[must_use]
     pub fn last_kept(&self, id: &ImportId) -> Option<LogIndex> {
         self.open.get(id).copied()
@@ -58,7 +60,7 @@ impl OpenImports {
         self.open.len()
     }
 
-    /// All imports with the last entry that opened or kept them.
+    /// All imports, each with the last entry that opened it or kept it alive.
     pub fn iter(&self) -> impl Iterator<Item = (ImportId, LogIndex)> {
         self.open.iter().map(|(id, last_kept)| (*id, *last_kept))
     }
@@ -94,7 +96,7 @@ impl OpenImports {
         self.open.iter().map(move |(id, last_kept)| Change::Set { key: keys.import(id), value: encode(last_kept) })
     }
 
-    /// Applies the changes of a run.
+    /// Merges in the changes that an `ImportsRun` has made.
     pub(crate) fn take(&mut self, changed: ChangedImports) {
         for (id, last_kept) in changed.0 {
             match last_kept {
@@ -110,11 +112,11 @@ impl OpenImports {
 }
 
 impl ImportLimits {
-    /// The limit of all releases: [`IMPORTS_MAX`].
+    /// The limit that all releases use: [`IMPORTS_MAX`].
     pub const FORMAT: Self = Self { imports_max: IMPORTS_MAX };
 }
 
-/// The table under construction while entries are applied.
+/// The import table with its pending changes, while entries are applied.
 #[derive(Debug)]
 pub(crate) struct ImportsRun<'a> {
     before: &'a OpenImports,
@@ -124,7 +126,7 @@ pub(crate) struct ImportsRun<'a> {
     count: usize,
 }
 
-/// The changes of a run: `None` for an import that ended.
+/// The changes that an `ImportsRun` has made; `None` for an import that ended.
 #[derive(Debug)]
 pub(crate) struct ChangedImports(BTreeMap<ImportId, Option<LogIndex>>);
 
@@ -164,7 +166,7 @@ impl<'a> ImportsRun<'a> {
         Outcome::ImportOpened
     }
 
-    /// The entry at `index` keeps an import.
+    /// Records that the entry at `index` keeps an import alive.
     pub(crate) fn keep(&mut self, id: ImportId, index: LogIndex) -> Outcome {
         if self.last_kept(&id).is_none() {
             return Outcome::ImportExpired;
@@ -182,7 +184,7 @@ impl<'a> ImportsRun<'a> {
         Outcome::ImportEnded
     }
 
-    /// Ends an import unless it was kept after the entry at `last_kept`.
+    /// Ends an import unless it was kept alive after the entry at `last_kept`.
     pub(crate) fn expire(&mut self, id: ImportId, last_kept: LogIndex) -> Outcome {
         match self.last_kept(&id) {
             Some(kept) if kept != last_kept => Outcome::ImportKept,
@@ -212,5 +214,5 @@ impl ChangedImports {
     }
 }
 
-/// The most imports that can be open at the same time.
+/// The maximum number of imports that can be open at the same time.
 pub const IMPORTS_MAX: usize = 1_024;

@@ -14,16 +14,16 @@ use crate::storage::record::{DecodeRecordError, decode, encode};
 pub struct Session {
     /// The last entry with a command of the session. The session with the lowest index expires first.
     pub last_used: LogIndex,
-    /// The client needs no outcome of an earlier command.
+    /// The client no longer needs the outcomes of commands before this one.
     pub first_unanswered: Sequence,
     /// The outcomes from `first_unanswered` on: at most [`PENDING_COMMANDS_MAX`].
     pub settled: BTreeMap<Sequence, RecordedOutcome>,
 }
 
-/// The answer of a session about a command.
+/// What a session has recorded about a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionLookup {
-    /// The command was never carried out, and may be now.
+    /// The command was never executed, and may be executed now.
     Nothing,
     /// The command was carried out before, with this outcome.
     Settled(RecordedOutcome),
@@ -41,7 +41,7 @@ impl Session {
     pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
         self.last_used = index;
         let before = self.settled.len();
-        // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
+        // `min`: an inconsistent request id must not remove the outcome that it asks for.
         self.first_unanswered = self.first_unanswered.max(request_id.first_unanswered.min(request_id.sequence));
         while let Some(acknowledged) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
             acknowledged.remove();

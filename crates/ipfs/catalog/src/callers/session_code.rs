@@ -14,10 +14,10 @@ pub(crate) enum SessionCode {
     OverQuota = 2,
     OwnerAbsent = 3,
     PinAbsent = 4,
-    /// Also stands for each outcome without a code of its own.
+    /// Also used for every outcome that has no code of its own.
     Done = 5,
     NotAllowed = 6,
-    /// No command has both outcomes.
+    /// Two outcomes share this code, because no command can have both.
     ImportOpenedOrPinKept = 10,
     ImportsFull = 11,
     PinComplete = 12,

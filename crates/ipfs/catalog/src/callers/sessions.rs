@@ -2,7 +2,7 @@
 //!
 //! The table is part of the replicated state: all replicas that applied the same entries have the same table. The
 //! numbers of sessions and outcomes are limited. Beyond a limit the least recently used session expires, at the same
-//! entry on every replica. An expired session is refused from then on, and its name is never reused.
+//! entry on every replica. An expired session is refused from then on, and its id is never reused.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -28,9 +28,9 @@ pub struct Sessions {
 /// All replicas must have the same limits from the first entry on, since the result of commands depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionLimits {
-    /// The most sessions.
+    /// The maximum number of sessions.
     pub sessions_max: usize,
-    /// The most outcomes in all sessions together.
+    /// The maximum number of outcomes in all sessions together.
     pub outcomes_max: usize,
 }
 
@@ -47,7 +47,7 @@ impl Sessions {
         self.sessions.is_empty()
     }
 
-    /// All sessions with their names.
+    /// All sessions with their ids.
     pub fn iter(&self) -> impl Iterator<Item = (&SessionId, &Session)> {
         self.sessions.iter()
     }
@@ -106,7 +106,7 @@ impl Sessions {
         Self { sessions, outcomes }
     }
 
-    /// Applies the changes of a run.
+    /// Merges in the changes that a `SessionsRun` has made.
     pub(crate) fn take(&mut self, changed: ChangedSessions) {
         for (id, session) in changed.sessions {
             match session {
@@ -119,11 +119,11 @@ impl Sessions {
 }
 
 impl SessionLimits {
-    /// The limits of all releases: [`SESSIONS_MAX`] and [`OUTCOMES_MAX`].
+    /// The limits that all releases use: [`SESSIONS_MAX`] and [`OUTCOMES_MAX`].
     pub const FORMAT: Self = Self { sessions_max: SESSIONS_MAX, outcomes_max: OUTCOMES_MAX };
 }
 
-/// The table under construction while entries are applied.
+/// The session table with its pending changes, while entries are applied.
 #[derive(Debug)]
 pub(crate) struct SessionsRun<'a> {
     before: &'a Sessions,
@@ -133,7 +133,7 @@ pub(crate) struct SessionsRun<'a> {
     count: usize,
 }
 
-/// The changes of a run: `None` for a session that expired.
+/// The changes that a `SessionsRun` has made; `None` for a session that expired.
 #[derive(Debug)]
 pub(crate) struct ChangedSessions {
     sessions: BTreeMap<SessionId, Option<Session>>,
@@ -153,7 +153,7 @@ impl<'a> SessionsRun<'a> {
         self.expire();
     }
 
-    /// What the session knows about a command of the entry at `index`.
+    /// Registers a command of the entry at `index`, and returns what its session has recorded about it.
     pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> SessionLookup {
         let Some(session) = self.session(&request_id.session) else {
             return SessionLookup::Refused(Outcome::SessionExpired);
@@ -165,7 +165,7 @@ impl<'a> SessionsRun<'a> {
 
     /// Records the outcome of a command that was new to its session.
     pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
-        // The command may have opened a session and thereby expired its own.
+        // The command may have opened a new session, which made the command's own session expire.
         let Some(session) = self.session(&request_id.session) else { return };
         if session.settled.insert(request_id.sequence, settled).is_none() {
             self.changed.outcomes += 1;
@@ -184,7 +184,7 @@ impl<'a> SessionsRun<'a> {
         }
     }
 
-    /// Lets sessions expire until the table is within its bounds.
+    /// Expires sessions until the table is within its limits.
     fn expire(&mut self) {
         while self.count > self.limits.sessions_max {
             self.expire_least_recent(|_| true);
@@ -222,11 +222,11 @@ impl ChangedSessions {
     }
 }
 
-/// The most sessions in a catalog.
+/// The maximum number of sessions in a catalog.
 pub const SESSIONS_MAX: usize = 4_096;
 
-/// The most outcomes in all sessions of a catalog together.
+/// The maximum number of outcomes in all sessions of a catalog together.
 pub(crate) const OUTCOMES_MAX: usize = 131_072;
 
-/// More bytes than a table at both limits takes, with all integers of the maximum size.
+/// An upper bound on the encoded size of a table that is at both limits, with all integers of the maximum size.
 pub(crate) const ENCODED_BYTES_MAX: usize = SESSIONS_MAX * 64 + OUTCOMES_MAX * 32;

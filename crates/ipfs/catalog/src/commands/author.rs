@@ -1,4 +1,4 @@
-//! Who gives a command, and when.
+//! The owner that issues a command, and the time at which it does.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,9 @@ use crate::owners::owner::Owner;
 pub struct CommandAuthor {
     /// The owner whose pins the command concerns.
     pub owner: Option<Owner>,
-    /// The time of a new pin.
+    /// The creation time for a new pin.
     pub time: u64,
-    /// The expiry of a new pin. An existing pin keeps the longer life.
+    /// The expiry for a new pin. An existing pin keeps the later of the two expiries.
     pub expires: Option<u64>,
 }
 

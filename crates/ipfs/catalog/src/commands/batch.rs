@@ -7,12 +7,13 @@
 //!  +---------+----------+----------------------+---------------+
 //! ```
 //!
-//! Each command has its turn in front. Batches are written in the newest version, and stored logs have all earlier ones.
-//! Version 1 has no turns; later versions only add commands. The version has no effect on how a command is applied.
+//! Each command is preceded by its request id. Batches are written in the newest version, and stored logs may contain
+//! any earlier one. Version 1 has no request ids; later versions only add commands. The version has no effect on how a
+//! command is applied.
 //!
-//! Two kinds of limits exist. [`BatchLimits`] apply to makers of batches and can be configured; the constants in this
-//! file belong to the format and apply to readers. A member with lower limits must still apply every batch that the
-//! cluster committed.
+//! Two kinds of limits exist. [`BatchLimits`] apply when building a batch and can be configured; the constants in this
+//! file are part of the format and apply when decoding. A member with lower limits must still apply every batch that
+//! the cluster committed.
 
 use core::convert::Infallible;
 
@@ -32,16 +33,16 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 use crate::tiering::command::{ColdChange, ColdCommand};
 
-/// The limits for a maker of batches.
+/// The limits for building batches.
 ///
 /// A value above the limit of the format has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchLimits {
-    /// The most commands in a batch.
+    /// The maximum number of commands in a batch.
     pub commands_max: usize,
-    /// The most bytes of a block that is inlined in the log.
+    /// The maximum number of bytes of a block that is inlined in the log.
     pub inline_bytes_max: usize,
-    /// The most bytes of an encoded batch. A batch of one command may exceed this limit.
+    /// The maximum number of bytes of an encoded batch. A batch of one command may exceed this limit.
     pub batch_bytes_max: usize,
 }
 
@@ -64,7 +65,7 @@ pub struct BatchBuilder {
     limits: BatchLimits,
     commands: usize,
     walks: usize,
-    /// The encoded turns and commands.
+    /// The encoded request ids and commands.
     heads: Vec<u8>,
     bodies: Vec<Bytes>,
     body_bytes: usize,
@@ -82,7 +83,7 @@ pub enum PushError {
     InlineTooLong {
         /// The length of the block.
         bytes: usize,
-        /// The most bytes that the log takes.
+        /// The maximum number of bytes that the log takes.
         bytes_max: usize,
     },
     /// The block is longer than any block may be.
@@ -101,7 +102,7 @@ pub enum PushError {
     },
 }
 
-/// Why bytes are no batch of commands.
+/// Why bytes can't be decoded as a batch of commands.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeBatchError {
@@ -144,7 +145,7 @@ pub enum DecodeBatchError {
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
-    /// More recursive pins are set or removed than a batch may have: each walks through the graph below a root.
+    /// The batch sets or removes too many recursive pins. Each of them walks the DAG below a root.
     #[error("more than {WALKS_MAX} recursive pins are added or removed in one batch")]
     TooManyWalks,
     /// A block has more links than can be recorded.
@@ -167,7 +168,7 @@ pub enum DecodeBatchError {
     /// The bytes end before the last inlined block does, or continue after its end.
     #[error("the commands name {named} bytes of inlined blocks and the batch holds {found}")]
     Bodies {
-        /// The total length of inlined blocks by the commands.
+        /// The total length of the inlined blocks, according to the commands.
         named: u64,
         /// The number of bytes after the commands.
         found: u64,
@@ -193,7 +194,7 @@ impl BatchBuilder {
     /// After an error the batch is unchanged.
     ///
     /// # Errors
-    /// [`PushError::Full`] asks for another batch; the other errors are final for this command.
+    /// [`PushError::Full`] means that the command needs another batch; the other errors are final for this command.
     pub fn push(&mut self, request: impl Into<Request>) -> Result<(), PushError> {
         let Request { request_id, command } = request.into();
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
@@ -223,7 +224,7 @@ impl BatchBuilder {
         self.commands
     }
 
-    /// The most bytes that the encoded batch takes.
+    /// The maximum number of bytes that the encoded batch takes.
     #[must_use]
     pub(crate) const fn encoded_bytes(&self) -> usize {
         1 + COUNT_BYTES_MAX + self.heads.len() + self.body_bytes
@@ -321,7 +322,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
 
 /// A command as encoded before the inlined bodies.
 ///
-/// The order of the variants belongs to the format: it changes only with the version.
+/// The order of the variants is part of the format: it changes only with the version.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum WireCommand {
     Noop,
@@ -340,7 +341,7 @@ enum WireCommand {
     Graph(DagCommand),
 }
 
-/// A turn and a command, as encoded before the inlined bodies. Version 1 has the command alone.
+/// A request id and a command, as encoded before the inlined bodies. Version 1 has the command alone.
 type CommandHeader = (Option<RequestId>, WireCommand);
 
 impl WireCommand {
@@ -441,26 +442,27 @@ impl WireCommand {
     }
 }
 
-/// The most commands that the format allows in a batch.
+/// The maximum number of commands that the format allows in a batch.
 pub(crate) const COMMANDS_MAX: usize = 4_096;
 
-/// The most recursive pins that the format lets a batch set or remove, steps of gradual pins, and commands with lists
-/// of blocks: each may touch many blocks.
+/// The format's limit per batch for commands that may touch many blocks: setting or removing a recursive pin, steps of
+/// gradual pins, and commands with lists of blocks.
 pub(crate) const WALKS_MAX: usize = 16;
 
 /// The longest inlined block that the format allows, in bytes.
 pub const INLINE_BYTES_MAX: usize = 64 * KIB;
 
-/// The most bytes that the format allows for a batch: the space in a control frame.
+/// The maximum number of bytes that the format allows for a batch: the space in a control frame.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
 
-/// The version in which batches are written. It takes no further command: its readers would stop at that entry.
+/// The version in which batches are written. Don't add commands to this version: its existing readers would stop at
+/// such an entry.
 const BATCH_VERSION: u8 = 9;
 
-/// The first version, whose commands have no turns.
+/// The first version, whose commands have no request ids.
 const VERSION_WITHOUT_REQUEST_IDS: u8 = 1;
 
-/// A count of at most [`COMMANDS_MAX`] as a varint.
+/// The maximum length of the command count, a varint of at most [`COMMANDS_MAX`].
 const COUNT_BYTES_MAX: usize = 2;
 
 const KIB: usize = 1024;

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The commands and rules that all members know. The version rises through the log, and never falls.
+/// The commands and rules that all members know. The version is raised by a log entry, and never decreases.
 ///
-/// Stored logs are replayed under the rules of the version that each entry met. The order of the variants belongs to the
-/// format of a batch: new variants come last.
+/// Stored logs are replayed under the rules of the version that was current at each entry. The order of the variants is
+/// part of the batch format: add new variants at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ClusterVersion {

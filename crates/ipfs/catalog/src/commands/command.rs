@@ -13,7 +13,7 @@ use crate::pins::pin::PinMode;
 pub enum Command {
     /// Make a block visible.
     Put {
-        /// The name of the block.
+        /// The block's multihash.
         multihash: Multihash,
         /// The length of the block in bytes.
         length: u32,
@@ -23,33 +23,34 @@ pub enum Command {
     },
     /// Make a block invisible, unless a pin covers it.
     Delete {
-        /// The name of the block.
+        /// The block's multihash.
         multihash: Multihash,
     },
     /// Change no state.
     Noop,
-    /// Begin a session. The name of the session follows from the position of this command: see
+    /// Begin a session. The session id is derived from the position of this command: see
     /// [`SessionId`](blockraft_types::SessionId).
     OpenSession,
-    /// Begin an import, which [protects](crate::imports) blocks from collection. The name follows from the position
-    /// of this command: see [`ImportId`]. Open the import before looking up which blocks are already present.
+    /// Begin an import, which [protects](crate::imports) blocks from garbage collection. The import id is derived from
+    /// the position of this command: see [`ImportId`]. Open the import before looking up which blocks are already
+    /// present.
     OpenImport,
     /// Keep an import open.
     KeepImport {
-        /// The name of the import.
+        /// The import id.
         import: ImportId,
     },
     /// End an import.
     EndImport {
-        /// The name of the import.
+        /// The import id.
         import: ImportId,
     },
-    /// End an import that its client has stopped keeping, by the clock of the proposing node.
+    /// End an import whose client has stopped keeping it alive, as measured by the proposing node's clock.
     ExpireImport {
-        /// The name of the import.
+        /// The import id.
         import: ImportId,
-        /// The last entry that kept the import, as far as the node knows. If a later entry kept the import, it stays
-        /// open.
+        /// The last entry that kept the import alive, as far as the node knows. If a later entry did so too, the import
+        /// stays open.
         last_kept: LogIndex,
     },
     /// Record the links of a visible block.
@@ -59,23 +60,23 @@ pub enum Command {
         /// The links found in the block.
         links: DagLinks,
     },
-    /// Keep a block, or the whole graph below it, if all blocks and links are present.
+    /// Keep a block, or the whole DAG below it, if all blocks and links are present.
     Pin {
         /// The root of the pin.
         root: DagNodeId,
-        /// The extent of the pin.
+        /// Whether the pin is direct or recursive.
         mode: PinMode,
     },
     /// Remove a pin.
     Unpin {
         /// The root of the pin.
         root: DagNodeId,
-        /// The extent of the pin.
+        /// Whether the pin is direct or recursive.
         mode: PinMode,
     },
     /// Make a block invisible, unless a pin covers the block or any import is open.
     Collect {
-        /// The name of the block.
+        /// The block's multihash.
         multihash: Multihash,
     },
 }

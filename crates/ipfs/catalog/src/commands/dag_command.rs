@@ -1,4 +1,4 @@
-//! The commands for gradual pins, references and collections, and the type for all commands of a batch.
+//! The commands for gradual pins, references and garbage collection, and the enum of all commands in a batch.
 
 use blockraft_types::{ImportId, LogIndex, RequestId};
 use serde::{Deserialize, Serialize};
@@ -16,12 +16,12 @@ use crate::pins::pin_id::PinId;
 use crate::references::reference::ReferenceChange;
 use crate::tiering::command::ColdCommand;
 
-/// A change of gradual pins or references, or a collection.
+/// A command that changes gradual pins or references, or collects garbage.
 ///
-/// Applying one of these commands costs a bounded amount, whatever the size of the graph. [`RequestCommand`] states its
-/// own cost.
+/// Applying one of these commands has a bounded cost, whatever the size of the DAG. [`RequestCommand`] states its own
+/// cost.
 ///
-/// The order of the variants belongs to the format of a batch: new variants come last.
+/// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagCommand {
@@ -33,26 +33,26 @@ pub enum DagCommand {
     OpenPin {
         /// The root of the pin.
         root: DagNodeId,
-        /// The extent of the pin.
+        /// Whether the pin is direct or recursive.
         mode: PinMode,
         /// The name, chosen by the user.
         name: Label,
         /// Metadata, chosen by the user.
         notes: Notes,
     },
-    /// Do the next step of a pin: hold further blocks, or give blocks back when the pin is being released.
+    /// Do the next step of a pin: hold further blocks, or release blocks if the pin is being released.
     AdvancePin {
         /// The pin.
         pin: PinId,
     },
-    /// Begin to give back all blocks of a pin. [`AdvancePin`](Self::AdvancePin) does the steps.
+    /// Begin to release all blocks of a pin. [`AdvancePin`](Self::AdvancePin) does the steps.
     ReleasePin {
         /// The pin.
         pin: PinId,
     },
     /// Set, move or delete a reference.
     MoveReference(ReferenceChange),
-    /// End an import and move a reference, if a pin is complete: either all of it or nothing.
+    /// Atomically end an import and move a reference, provided that a pin is complete.
     Publish {
         /// The import to end.
         import: Option<ImportId>,
@@ -61,24 +61,24 @@ pub enum DagCommand {
         /// The change of a reference.
         reference: Option<ReferenceChange>,
     },
-    /// Make blocks invisible that no pin covers, unless a block is young or an open import needs the block.
+    /// Garbage-collect the blocks that no pin covers, except those that are too recent or that an open import needs.
     ///
     /// The first command of this kind changes how imports protect blocks: see [`imports`](crate::imports).
     CollectOlder {
         /// The blocks.
         names: Names,
-        /// Only blocks go that were put, or renewed, by an entry before this one.
+        /// A block is removed only if it was last put or renewed by an entry before this one.
         before: LogIndex,
     },
-    /// Give blocks the age of new ones, as if the blocks were put now: a node is about to report their presence to a
-    /// client that puts them, or that has an import open.
+    /// Reset the age of blocks, as if they were put now. A node does this before it reports them as present to a client
+    /// that puts them, or that has an import open.
     Renew {
         /// The blocks.
         names: Names,
     },
     /// A command that carries a client's whole request.
     Request(RequestCommand),
-    /// A command for a bucket.
+    /// A command for tiered storage.
     Cold(ColdCommand),
 }
 
@@ -88,7 +88,7 @@ pub enum DagCommand {
 pub enum AnyCommand {
     /// A command for blocks, links, sessions, imports or immediate pins.
     Basic(Command),
-    /// A command for gradual pins, references or collections.
+    /// A command for gradual pins, references or garbage collection.
     Dag(DagCommand),
 }
 
@@ -97,8 +97,8 @@ pub enum AnyCommand {
 /// The body of an entry is a [batch](crate::batch) of requests.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Request {
-    /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
-    /// contains it. Without a turn, every occurrence is carried out.
+    /// The request id of a command that belongs to a session: the command is carried out at most once, however often
+    /// the log contains it. Without a request id, every occurrence is carried out.
     pub request_id: Option<RequestId>,
     /// The command.
     pub command: AnyCommand,
@@ -107,13 +107,13 @@ pub struct Request {
 impl DagCommand {
     /// Whether a second execution does no harm, so that the command may be repeated while the first outcome is unknown.
     ///
-    /// A reference that the first execution moved differs from the expectation of the second, so the second outcome
-    /// would be wrong.
+    /// Moving a reference isn't idempotent: after the first execution the reference no longer has the expected value,
+    /// so the second would report the wrong outcome.
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
             Self::OpenPin { .. } | Self::AdvancePin { .. } | Self::ReleasePin { .. } => true,
-            // A block that was put in between is younger than the command's limit.
+            // A block that was put between the two executions is newer than the command's `before`.
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
             Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,

@@ -4,7 +4,7 @@ use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// The names of at most [`NAMES_MAX`] blocks.
+/// The multihashes of at most [`NAMES_MAX`] blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<Multihash>", try_from = "Vec<Multihash>")]
 pub struct Names(Vec<Multihash>);
@@ -49,5 +49,5 @@ impl From<Names> for Vec<Multihash> {
     }
 }
 
-/// The most blocks that a command names.
+/// The maximum number of blocks that a command names.
 pub const NAMES_MAX: usize = 1_024;

@@ -1,4 +1,4 @@
-//! A change of an existing pin.
+//! An update to an existing pin.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ pub struct PinUpdate {
     pub owner: Option<Owner>,
     /// The root. Pins whose root [matches](PinRoot::matches) are selected.
     pub root: PinRoot,
-    /// The extent.
+    /// Whether the pin is direct or recursive.
     pub mode: PinMode,
     /// The name; may be empty.
     pub name: Label,

@@ -22,18 +22,19 @@ use crate::references::reference::ReferenceChange;
 
 /// A command that carries a client's whole request. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
 ///
-/// Each rule that depends on the state of a pin is decided when the command is applied. With a turn, a repetition has no
-/// effect and gets the outcome of the first execution; a repeated `AddPin` tells the pin as it is now.
+/// Each rule that depends on the state of a pin is decided when the command is applied. With a request id, a repetition
+/// has no effect and gets the outcome of the first execution; a repeated `AddPin` reports the pin's current state.
 ///
 /// The cost grows with the number of pins of one root.
 ///
-/// The order of the variants belongs to the format of a batch: new variants come last.
+/// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RequestCommand {
     /// Raise the cluster version to [`ClusterVersion::Requests`], as every request command does.
     Enable,
-    /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition tells the id.
+    /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition returns the import
+    /// id.
     OpenImport(ImportHolder),
     /// Like [`AddPin`](Self::AddPin), but a new pin shares no subgraph. Only stored logs have this command.
     AddPrivatePin(NewPin),
@@ -45,7 +46,7 @@ pub enum RequestCommand {
         notes: Notes,
     },
     /// Remove immediate pins, and begin the release of gradual pins. A command without an owner and a successor that
-    /// selects [all names](PinNames::All) takes the pins of all owners too.
+    /// selects [all names](PinNames::All) removes the pins of all owners too.
     RemovePins(PinSelection),
     /// Release a pin if another pin is complete.
     ReplacePin {
@@ -63,13 +64,13 @@ pub enum RequestCommand {
         /// The change.
         change: ReferenceChange,
     },
-    /// Open a gradual pin, or join the pin with the same root, spelling, mode and name. The steps of a new recursive pin
-    /// skip the subgraphs of complete pins.
+    /// Open a gradual pin, or join the pin with the same root, CID version, mode and name. The steps of a new recursive
+    /// pin skip the subgraphs of complete pins.
     AddPin(NewPin),
     /// Do the next step for a pin that [needs converting](crate::GradualPin::needs_converting). The outcome is
-    /// `PinGoesOn` while steps are left. Needs no turn.
+    /// `PinGoesOn` while steps are left. Needs no request id.
     ConvertPin(PinId),
-    /// Correct the counts of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no turn.
+    /// Correct the counts of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no request id.
     SetPinSize {
         /// The pin.
         pin: PinId,
@@ -81,14 +82,14 @@ pub enum RequestCommand {
     /// `PinAbsent`. If links were recorded before, the pin may need further steps, and the outcome is `PinIncomplete`.
     PinLeaf(NewPin),
     /// Record that all members know this version, unless the cluster has a higher one. Includes
-    /// [`Enable`](Self::Enable), and has its outcome. Needs no turn.
+    /// [`Enable`](Self::Enable), and has its outcome. Needs no request id.
     RaiseVersion(ClusterVersion),
-    /// Record links, pin the new root of the mutable folders, move their reference, and release the former root, in a few
-    /// steps. The outcome is `ReferenceMoved`, or `PinReleasing` if the release needs further steps. After
-    /// `ReferenceDiffers` or `PinIncomplete`, the root stays, and a pin that the command has opened is released.
+    /// Record links, pin the new MFS root, move the MFS reference, and release the former root, in a few steps. The
+    /// outcome is `ReferenceMoved`, or `PinReleasing` if the release needs further steps. After `ReferenceDiffers` or
+    /// `PinIncomplete`, the root stays, and a pin that the command has opened is released.
     CommitFolders(Box<MfsCommit>),
     /// Release the [replaced pins](crate::CatalogReader::replaced_pins) if their successor is complete. The outcome is
-    /// `PinReleasing`, `PinAbsent` without such pins, or `PinIncomplete`. Needs no turn.
+    /// `PinReleasing`, `PinAbsent` without such pins, or `PinIncomplete`. Needs no request id.
     FinishReplacement {
         /// The last replaced pin.
         old: PinId,
@@ -99,27 +100,27 @@ pub enum RequestCommand {
     Authored(Box<AuthoredCommand>),
     /// Like [`DagCommand::ReleasePin`](crate::DagCommand::ReleasePin), but can have an author.
     ReleasePin(PinId),
-    /// Like [`RemovePins`](Self::RemovePins), but without an owner the command takes only pins without an owner.
+    /// Like [`RemovePins`](Self::RemovePins), but without an owner the command removes only pins without an owner.
     RemoveOwnPins(PinSelection),
     /// Create, change, charge or remove an owner.
     Owner(Owner, OwnerChange),
-    /// Drop the [charges](OwnerChange::Charge) for absent blocks. The outcome is `Done`. Needs no turn.
+    /// Drop the [charges](OwnerChange::Charge) for absent blocks. The outcome is `Done`. Needs no request id.
     Refund {
         /// The blocks.
         names: Names,
         /// A block that was charged after this entry keeps its charges.
         through: LogIndex,
     },
-    /// Add older pins to the index: see [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is `Done`.
-    /// Needs no turn.
+    /// Add older pins to the index: see [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is
+    /// `Done`. Needs no request id.
     IndexPins {
-        /// The last place to index; `None` for the rest.
+        /// The last position in the pin listing to index; `None` to index all remaining pins.
         through: Option<PinCursor>,
     },
-    /// Let pins expire, or change what a reference keeps.
+    /// Expire pins, or change how many versions a reference retains.
     Lifetime(LifetimeCommand),
     /// Give the author's pins with this root, mode and name the author's expiry. The outcome is `Done`, `PinAbsent`,
-    /// `PinKept`, or `PinIncomplete` for an immediate pin without a complete gradual twin.
+    /// `PinKept`, or `PinIncomplete` for an immediate pin without an equivalent complete gradual pin.
     SetExpiry(NewPin),
     /// Change the expiry, metadata or owner of pins in place, from [`ClusterVersion::Hosting`] on. The pins keep their ids
     /// and blocks, and wait for missing blocks. Like a new request, the command cancels their pending replacements.
@@ -145,9 +146,10 @@ macro_rules! carried {
         }
 
         impl RequestCommand {
-            /// The command as `author` gives it. An owner's command finds only that owner's pins, and needs its rights.
+            /// Attaches `author` to the command. An owner's command sees only that owner's pins, and is checked against
+            /// the owner's rights.
             ///
-            /// Commands that neither add nor remove a pin of a user, nor change a reference, stay as they are.
+            /// Commands that neither add nor remove a user's pin, nor change a reference, are returned unchanged.
             #[must_use]
             pub fn by(self, author: CommandAuthor) -> Self {
                 let command = match self {
@@ -169,7 +171,7 @@ macro_rules! carried {
     };
 }
 
-// The order belongs to the format of a batch: new commands come last.
+// The order is part of the batch format: add new commands at the end.
 carried! {
     AddPin(NewPin) (request),
     PinLeaf(NewPin) (request),
@@ -213,23 +215,23 @@ impl AuthoredCommand {
 pub struct NewPin {
     /// The root.
     pub root: PinRoot,
-    /// The extent.
+    /// Whether the pin is direct or recursive.
     pub mode: PinMode,
     /// The name; may be empty.
     pub name: Label,
     /// The metadata. An existing pin must have these notes, unless the request `waits`.
     pub notes: Notes,
-    /// Whether the rules ignore pins with the other spelling of the root.
+    /// Whether the rules ignore pins whose root has the other CID version.
     pub is_exact: bool,
-    /// Whether a direct pin is refused beside a complete recursive pin, and a recursive pin replaces the direct pin
-    /// without a name.
+    /// Whether a direct pin is rejected if the root has a complete recursive pin, and a recursive pin replaces the
+    /// unnamed direct pin.
     pub is_exclusive: bool,
-    /// Whether the pin stays while blocks are missing. Such a request also joins a pin without a recorded spelling,
+    /// Whether the pin stays while blocks are missing. Such a request also joins a pin without a recorded CID version,
     /// since its client knows the pin by the id.
     pub waits: bool,
 }
 
-/// The pins of a root that a removal takes.
+/// Selects which pins of a root to remove.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinSelection {
@@ -276,7 +278,7 @@ impl NewPin {
         Self { root, mode, name, notes, is_exact: false, is_exclusive: false, waits: false }
     }
 
-    /// The spellings that the rules look at.
+    /// The root that the rules match pins against: with its exact CID version, or with any.
     pub(crate) const fn scope(&self) -> PinRoot {
         if self.is_exact { self.root } else { PinRoot::any(self.root.vertex) }
     }
@@ -289,7 +291,7 @@ impl PinSelection {
         Self { root, modes, names, successor: None }
     }
 
-    /// Whether the removal may take a recursive pin with this root and name.
+    /// Whether the selection may include a recursive pin with this root and name.
     #[must_use]
     pub fn may_take_recursive(&self, root: PinRoot, name: &Label) -> bool {
         self.modes != PinModes::Only(PinMode::Direct) && self.root.matches(&root) && self.names.contains(name)

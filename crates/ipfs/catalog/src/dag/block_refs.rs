@@ -1,6 +1,6 @@
 //! The recorded links and the pins of a visible block.
 //!
-//! Most blocks have neither, and therefore no bond. A bond is removed together with the row of the block.
+//! Most blocks have neither, and therefore no `BlockRefs` record. The record is removed together with the block's row.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
-/// The links and pins that bind a block to other blocks.
+/// A block's record of which links are stored for it, and of the pins on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockRefs {
     /// The codecs under which links of the block are recorded.
@@ -65,29 +65,29 @@ impl BlockRefs {
     }
 }
 
-/// A bond together with the links, as a snapshot carries it.
+/// A block's `BlockRefs` together with its links, as stored in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotBlockRefs {
-    /// The bond.
+    /// The block's record of links and pins.
     pub block_refs: BlockRefs,
     /// The links under each codec of [`BlockRefs::linked`], in the same order.
     pub links: Vec<DagLinks>,
 }
 
 impl SnapshotBlockRefs {
-    /// The encoded bond; never empty.
+    /// The encoded record; never empty.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         self.encode_as(BLOCK_REFS_VERSION)
     }
 
-    /// Encodes the bond for a snapshot with gradual pins. The counted holders include those pins, so the receiver
-    /// insists on their records.
+    /// Encodes the record for a snapshot with gradual pins. The holder count includes those pins, so the receiver
+    /// requires their records too.
     pub(crate) fn encode_with_gradual_pins(&self) -> Bytes {
         self.encode_as(GRADUAL_VERSION)
     }
 
-    /// Whether an encoded bond belongs to a snapshot with gradual pins.
+    /// Whether an encoded record belongs to a snapshot with gradual pins.
     pub(crate) fn is_with_gradual_pins(bytes: &[u8]) -> bool {
         bytes.first() == Some(&GRADUAL_VERSION)
     }
@@ -100,7 +100,7 @@ impl SnapshotBlockRefs {
     /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
     ///
     /// # Errors
-    /// The bytes are not a valid bond.
+    /// The bytes are not a valid record.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
         let version = if Self::is_with_gradual_pins(bytes) { GRADUAL_VERSION } else { BLOCK_REFS_VERSION };
         let (block_refs, links): (BlockRefs, Vec<Vec<DagNodeId>>) = decode_as(version, bytes)?;
@@ -122,16 +122,16 @@ pub(crate) fn is_plain(codec: Codec) -> bool {
     PLAIN_CODECS.contains(&IdentityPlaceholder::unmarked(codec))
 }
 
-/// The most codecs under which links or pins of one block are recorded. From
+/// The maximum number of codecs under which links or pins of one block are recorded. From
 /// [`ClusterVersion::Upkeep`](crate::ClusterVersion::Upkeep) on, raw, CBOR and JSON count only with recorded links.
 pub const CODECS_MAX: usize = 4;
 
-/// [`CODECS_MAX`] plus the codecs that don't count, each also as that of a stand-in.
+/// [`CODECS_MAX`] plus the codecs that don't count, each of which may also be the codec of an identity placeholder.
 pub const ALL_CODECS_MAX: usize = CODECS_MAX + 2 * PLAIN_CODECS.len();
 
 const PLAIN_CODECS: [Codec; 3] = [Codec::RAW, Codec::CBOR, Codec::JSON];
 
-/// A bond as a snapshot without gradual pins carries it.
+/// The record version in a snapshot without gradual pins.
 const BLOCK_REFS_VERSION: u8 = 1;
-/// A bond as a snapshot with gradual pins carries it.
+/// The record version in a snapshot with gradual pins.
 const GRADUAL_VERSION: u8 = 2;

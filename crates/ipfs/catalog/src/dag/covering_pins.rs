@@ -21,7 +21,8 @@ pub struct CoveringPinPage {
     pub immediate: BTreeSet<(Codec, PinMode)>,
     /// The gradual pins that hold the block and aren't being released, the oldest first.
     pub gradual: Vec<GradualPin>,
-    /// The number of immediate pins of other roots, which only a walk can name. Counted only if one page has all pins.
+    /// The number of immediate pins of other roots, which can be identified only by walking their DAGs. Counted only if
+    /// one page has all pins.
     pub untraced: u64,
     /// The `after` for the next page; `None` at the end.
     pub next: Option<PinId>,

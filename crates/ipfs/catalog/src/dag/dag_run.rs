@@ -1,4 +1,4 @@
-//! Blocks, links and pins under construction while entries are applied.
+//! Pending changes to blocks, links and pins while entries are applied.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(crate) struct DagRun<'a> {
     view: Box<dyn View + 'a>,
     keys: KeySpace,
     limits: PinLimits,
-    /// The version that these entries have brought. The view may have a higher one.
+    /// The cluster version that these entries have raised the catalog to. The view may have a higher one.
     pub(crate) raised: ClusterVersion,
     rows: RecordCache<Multihash, BlockRecord>,
     refs_records: RecordCache<Multihash, BlockRefs>,
@@ -35,13 +35,12 @@ pub(crate) struct DagRun<'a> {
     links: BTreeMap<DagNodeId, Option<DagLinks>>,
     /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
     links_ahead: RecordCache<DagNodeId, DagLinks>,
-    /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
-    /// age.
+    /// The position of the current command, which is stored in renewed rows; `None` until the first `CollectOlder`.
     renewal: Option<Position>,
     pub(crate) underflows: UnderflowCount,
     /// The roots of the immediate pins that were set or removed.
     pub(crate) repinned: Vec<Multihash>,
-    /// The blocks that are no uploads after the current command: they got a hold, or have no row.
+    /// The blocks that stop counting as uploads after the current command, because they got a hold or were removed.
     pub(crate) discharged: Vec<Multihash>,
     /// The blocks that lost their last holder in the current command.
     pub(crate) unpinned: Vec<Multihash>,
@@ -75,18 +74,18 @@ impl<'a> DagRun<'a> {
         }
     }
 
-    /// Looks up the blocks of coming puts and links together, which costs less than one by one.
+    /// Prefetches the rows for upcoming puts and links in one batch, which is cheaper than separate lookups.
     pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
         self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
     }
 
-    /// As [`look_ahead`](Self::look_ahead), for the bonds of the blocks.
+    /// As [`look_ahead`](Self::look_ahead), for the blocks' `BlockRefs`.
     pub(crate) fn look_ahead_block_refs(&mut self, names: Vec<Multihash>) {
         self.refs_records.look_ahead(names, |names| block_refs_of(self.view.as_ref(), self.keys, names));
     }
 
-    /// Looks up what a pin needs to hold `dag_nodes`. Returns the first `limit` links that were found, in the order in
-    /// which a step would examine them.
+    /// Prefetches the records that a pin needs to hold `dag_nodes`. Returns the first `limit` links that were found, in
+    /// the order in which a step would examine them.
     pub(crate) fn look_below(&mut self, mut dag_nodes: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
         let names = |dag_nodes: &[DagNodeId]| dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
         self.look_ahead(names(&dag_nodes));
@@ -104,13 +103,13 @@ impl<'a> DagRun<'a> {
         below
     }
 
-    /// Prepares for a command; `None` before the first collection by age.
+    /// Prepares for a command. `renewal` is `None` before the first `CollectOlder`.
     pub(crate) fn begin(&mut self, renewal: Option<Position>) {
         self.renewal = renewal;
         self.links_ahead.clear();
     }
 
-    /// Gives a visible block the age of a new one, which also protects the block for all open imports.
+    /// Resets the age of a visible block, which also protects the block for all open imports.
     pub(crate) fn renew(&mut self, multihash: &Multihash) -> Result<(), RowError> {
         if let Some(now) = self.renewal
             && let Some(row) = self.row(multihash)?
@@ -153,7 +152,7 @@ impl<'a> DagRun<'a> {
         Ok(RemovalOutcome::Removed(row))
     }
 
-    /// Records the links of a visible block. The first record stands, since the bytes of the block don't change.
+    /// Records the links of a visible block. An existing record is kept, since the bytes of the block don't change.
     pub(crate) fn link(&mut self, parent: DagNodeId, links: DagLinks) -> Result<Outcome, RowError> {
         if self.row(&parent.multihash)?.is_none() {
             return Ok(Outcome::Absent);
@@ -231,12 +230,12 @@ impl<'a> DagRun<'a> {
         Ok(self.block_refs(multihash)?.is_held())
     }
 
-    /// Whether the block of a held vertex may have a shared hold under another codec too.
+    /// Whether the block of a held DAG node may have a shared hold under another codec too.
     pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, RowError> {
         Ok(self.block_refs(&dag_node.multihash)?.may_have_twin())
     }
 
-    /// One more gradual pin holds a visible block. Returns the length of the block.
+    /// Adds a gradual pin's hold on a visible block. Returns the length of the block.
     pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         block_refs.holders += 1;
@@ -244,7 +243,7 @@ impl<'a> DagRun<'a> {
         self.length(&multihash)
     }
 
-    /// A gradual pin gives a block back. Returns the length of the block.
+    /// Removes a gradual pin's hold on a block. Returns the length of the block.
     pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
         self.drop_holder(multihash)?;
         self.length(&multihash)
@@ -257,7 +256,7 @@ impl<'a> DagRun<'a> {
         self.let_go(multihash, block_refs)
     }
 
-    /// The links that a pin follows from a vertex, or the missing part.
+    /// The links that a pin follows from a DAG node, or the missing part.
     pub(crate) fn link_lookup(&self, dag_node: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
         if self.row(&dag_node.multihash)?.is_none() {
             return Ok(LinkLookup::Lacks(MissingPart::Block));
@@ -276,7 +275,7 @@ impl<'a> DagRun<'a> {
         self.rows.len() + self.refs_records.len()
     }
 
-    /// The changes to write to the table, with room for `further` changes.
+    /// The changes to write to the table, with spare capacity for `further` more.
     pub(crate) fn finish(self, further: usize) -> Vec<Change> {
         let Self { keys, rows, refs_records, links, .. } = self;
         let changed = |key, value| match value {
@@ -320,18 +319,18 @@ impl<'a> DagRun<'a> {
         self.rows.get(multihash, || row_in(self.view(), self.keys, multihash))
     }
 
-    /// The bond of a block; an empty bond if none is recorded.
+    /// A block's `BlockRefs`; empty if none is stored.
     pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
         Ok(self.refs_records.get(multihash, || block_refs_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
-    /// A bond with fewer holders than pins couldn't be decoded again.
+    /// Decrements the holder count, but not below the number of pins: such a record couldn't be decoded again.
     fn count_down(&mut self, block_refs: &mut BlockRefs) {
         self.underflows.take_above(block_refs.pins.len() as u64, &mut block_refs.holders, 1);
     }
 
-    /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have
-    /// found the block while a pin held it, and a user may want the pin back.
+    /// Stores `block_refs` with one holder less. If no holder remains, the block's age is reset: imports may have found
+    /// the block while a pin held it, and a user may want to pin it again.
     fn let_go(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), RowError> {
         if block_refs.holders == 0 {
             self.renew(&multihash)?;

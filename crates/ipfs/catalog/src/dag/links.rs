@@ -1,4 +1,4 @@
-//! The links of a vertex.
+//! The links of a DAG node.
 
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use thiserror::Error;
 use crate::dag::node_id::DagNodeId;
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
-/// The links of one vertex, without repetitions, in the order of the block.
+/// The links of one DAG node, without repetitions, in the order of the block.
 ///
 /// Clones share the memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DagLinks(Arc<[DagNodeId]>);
 
-/// More links than can be recorded: a block with so many links can't be part of a recursive pin.
+/// A block has more links than can be recorded. A block with so many links can't be part of a recursive pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum LinksError {
@@ -41,7 +41,7 @@ impl DagLinks {
         Self::collect(links, check_narrow)
     }
 
-    /// Like [`new`](Self::new), with room for the links of any block of up to 4 MiB.
+    /// Like [`new`](Self::new), with limits high enough for the links of any block of up to 4 MiB.
     ///
     /// # Errors
     /// [`LinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
@@ -117,11 +117,11 @@ fn encoded_bytes(link: &DagNodeId) -> usize {
     1 + link.multihash.as_bytes().len() + codec_bytes
 }
 
-/// The most links of one vertex that all releases decode.
+/// The maximum number of links of one DAG node that all releases decode.
 pub const LINKS_MAX: usize = 10_000;
 
-/// The most bytes for the links of one vertex that all releases decode.
+/// The maximum number of bytes for the links of one DAG node that all releases decode.
 pub(crate) const LINKS_BYTES_MAX: usize = 512 * 1024;
 
-/// The most bytes for the links of one vertex. The rest of the command fits beside them in one batch.
+/// The maximum number of bytes for the links of one DAG node. The rest of the command fits beside them in one batch.
 pub(crate) const WIDE_LINKS_BYTES_MAX: usize = (4 * 1024 - 64) * 1024;

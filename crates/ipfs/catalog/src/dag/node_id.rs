@@ -1,9 +1,9 @@
-//! A block as a vertex of a graph: its bytes, read under one codec.
+//! The id of a DAG node: a block, and the codec under which its bytes are read.
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use serde::{Deserialize, Serialize};
 
-/// The content of a CID of version 1: a block and a codec.
+/// Identifies a DAG node by the parts of a CIDv1: a multihash and a codec.
 ///
 /// The same block may have other links under another codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -15,8 +15,7 @@ pub struct DagNodeId {
 }
 
 impl DagNodeId {
-    /// The vertex that a CID refers to; `None` for a CID that contains the bytes itself, since such blocks are never
-    /// stored.
+    /// The DAG node that a CID refers to; `None` for an identity CID, since such blocks are never stored.
     ///
     /// # Examples
     /// ```
@@ -34,7 +33,7 @@ impl DagNodeId {
         cid.multihash().map(|&multihash| Self { multihash, codec: cid.codec() })
     }
 
-    /// Whether the codec is raw: such a vertex never has links.
+    /// Whether the codec is raw: such a DAG node never has links.
     #[must_use]
     pub fn is_raw(&self) -> bool {
         self.codec == Codec::RAW

@@ -1,4 +1,4 @@
-//! The walk through the graph below a vertex, as recursive pins need it.
+//! Traverses the DAG below a root, for recursive pins.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -8,7 +8,7 @@ use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinLimits;
 
-/// The graph below a root, as far as links are recorded.
+/// The DAG below a root, as far as links are recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DagWalk {
     /// The visible blocks.
@@ -26,16 +26,16 @@ pub(crate) enum WalkExtent {
     TooLarge,
 }
 
-/// A vertex that makes a graph incomplete.
+/// A DAG node that makes a DAG incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MissingDagNode {
-    /// The vertex.
+    /// The DAG node.
     pub dag_node: DagNodeId,
     /// The missing part.
     pub lack: MissingPart,
 }
 
-/// The missing part of a vertex.
+/// The missing part of a DAG node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MissingPart {
     /// The block isn't visible.
@@ -44,7 +44,7 @@ pub enum MissingPart {
     Links,
 }
 
-/// The links of a vertex, or the missing part.
+/// The links of a DAG node, or the missing part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LinkLookup {
     Known(DagLinks),
@@ -52,8 +52,8 @@ pub(crate) enum LinkLookup {
 }
 
 impl DagWalk {
-    /// Walks from `root` through the graph below, visiting each vertex once. The result and its order depend only on
-    /// the answers of `look`. The walk takes memory for at most `limits.dag_nodes_max` vertices.
+    /// Walks from `root` through the DAG below, visiting each DAG node once. The result and its order depend only on
+    /// what `look` returns. The walk takes memory for at most `limits.dag_nodes_max` DAG nodes.
     pub(crate) fn from<E>(
         root: DagNodeId,
         limits: PinLimits,

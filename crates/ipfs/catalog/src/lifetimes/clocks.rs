@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use blockraft_types::{NodeId, Position, Term};
 use serde::{Deserialize, Serialize};
 
-/// A round of reports, in milliseconds since 1970.
+/// A round of wall clock reports from the voters, in milliseconds since 1970.
 ///
-/// A round ends with its term, with a change of members, or by the leader's command. So the wrong clocks of different
-/// days add up to no majority.
+/// A round ends with its term, with a membership change, or on the leader's command. Wrong clock readings from
+/// different days therefore can't add up to a majority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockReports {
     pub(crate) round: Position,
@@ -28,7 +28,8 @@ impl ClockReports {
         self.times.get(&node).copied().filter(|_| self.round.term == term)
     }
 
-    /// The latest time that has come for a majority of the voters, and of the outgoing voters if there are any.
+    /// The latest time that the clocks of a majority of the voters have reached, and also those of a majority of the
+    /// outgoing voters if there are any.
     #[must_use]
     pub fn agreed(&self, [voters, outgoing]: &[Vec<NodeId>; 2]) -> Option<u64> {
         let of_majority = |half: &[NodeId]| {

@@ -6,45 +6,49 @@ use serde::{Deserialize, Serialize};
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
 
-/// The outcome is `Done`, unless a variant says otherwise. Times are milliseconds since 1970.
+/// A command for pin expiry or version retention. The outcome is `Done`, unless a variant says otherwise. Times are
+/// milliseconds since 1970.
 ///
-/// The order of the variants belongs to the format of a batch: new variants come last.
+/// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LifetimeCommand {
-    /// Record a voter's wall clock in the current [round](crate::ClockReports), or in a new one. Needs no turn.
+    /// Record a voter's wall clock in the current [round](crate::ClockReports), or in a new one. Needs no request id.
     ReportClock {
         /// The voter.
         node: NodeId,
-        /// Its time.
+        /// The voter's wall clock time.
         time: u64,
     },
-    /// End the round of reports. Needs no turn.
+    /// End the round of reports. Needs no request id.
     ForgetClocks,
-    /// Release a pin that is due for a majority. The outcome is `PinReleasing`, or else `PinAbsent`. Needs no turn.
+    /// Release a pin that has expired according to the clocks of a majority. The outcome is `PinReleasing`, or else
+    /// `PinAbsent`. Needs no request id.
     Expire {
         /// The pin.
         pin: PinId,
-        /// The round, which must still last.
+        /// The round of clock reports, which must still be current.
         round: Position,
-        /// The voters and the outgoing voters during the round. The log lacks a group's first configuration.
+        /// The voters and the outgoing voters during the round. The command carries them because the log doesn't
+        /// contain a group's initial configuration.
         voters: [Vec<NodeId>; 2],
     },
-    /// Set the number of [versions](crate::ReferenceRetention) of a reference. `NotAllowed` for an unfit name or number.
+    /// Set the number of [versions](crate::ReferenceRetention) of a reference. `NotAllowed` for an invalid name or
+    /// number.
     Keep {
         /// The reference.
         name: Label,
         /// The number; 0 for none.
         versions: u8,
     },
-    /// Record that a member serves a reference as a site. `NotAllowed` for an unfit name.
+    /// Record that a member serves a reference as a site. `NotAllowed` for an invalid name.
     Serve {
         /// The reference.
         name: Label,
         /// The member.
         node: NodeId,
     },
-    /// Take back [`Serve`](Self::Serve). The versions stay.
+    /// Undo [`Serve`](Self::Serve). The retained versions stay.
     StopServing {
         /// The reference.
         name: Label,

@@ -1,4 +1,4 @@
-//! Reading clocks, expiries and retentions.
+//! Reads clock reports, pin expiries and the retention records of references.
 
 use core::ops::RangeInclusive;
 
@@ -65,7 +65,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value })
     }
 
-    /// What a reference keeps; `None` if it keeps nothing.
+    /// A reference's retention record; `None` if it retains no versions.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -75,7 +75,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
     }
 
-    /// A page of the references that keep versions, from the first name behind `after`; empty at the end.
+    /// A page of the references that keep versions, from the first name after `after`; empty at the end.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -1,4 +1,4 @@
-//! The keys of clocks and retentions, and the index of pins by expiry.
+//! The keys of clock reports and retention records, and the index of pins by expiry.
 
 use blockraft_table::table::View;
 
@@ -11,7 +11,7 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
 impl PinStore {
-    /// Follows a change of a pin's record.
+    /// Updates the expiry index after a pin's record has changed.
     pub(crate) fn index_expiry(&mut self, id: PinId, before: Option<&GradualPin>, after: Option<&GradualPin>) {
         let [before, after] = [before, after].map(|pin| pin.and_then(GradualPin::due));
         if before == after {
@@ -29,7 +29,7 @@ impl PinStore {
         self.record(view, &self.keys.retention(name))
     }
 
-    /// Whether a reference keeps the pin.
+    /// Whether a reference retains the pin as one of its versions.
     pub(crate) fn is_version(&self, view: &dyn View, id: &PinId, pin: &GradualPin) -> Result<bool, RowError> {
         let Some(name) = pin.name.kept_reference() else { return Ok(false) };
         Ok(self.retention(view, name)?.is_some_and(|retention| retention.pins.contains(id)))
@@ -37,7 +37,7 @@ impl PinStore {
 }
 
 impl GradualPin {
-    /// The expiry, while it can take effect.
+    /// The pin's expiry time, if the pin can still expire.
     pub(crate) fn due(&self) -> Option<u64> {
         self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_mfs_pin())
     }

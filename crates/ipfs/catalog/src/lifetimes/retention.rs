@@ -10,10 +10,10 @@ use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
 use crate::references::reserved::Reserved;
 
-/// What a reference keeps.
+/// The versions that a reference keeps pinned.
 ///
-/// Each move makes a pin with the name [`Label::version_pin`] a *version*: a pin that the mover has set before, or a new
-/// one. No removal, replacement or expiry takes a version.
+/// Each time the reference moves, a pin named [`Label::version_pin`] becomes a *version*: either a pin that the client
+/// created beforehand, or a new one. Unpinning, replacement and expiry never remove a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ReferenceRetention {
@@ -26,10 +26,10 @@ pub struct ReferenceRetention {
 }
 
 impl ReferenceRetention {
-    /// The lifetime for a pin that is about to become a version, in case its move never comes.
+    /// The lifetime of a pin that is about to become a version, so that it expires if the reference is never moved.
     pub const STAGING_TIME: Duration = Duration::from_secs(24 * 3_600);
 
-    /// The number of versions that stay.
+    /// The number of versions that are retained.
     #[must_use]
     pub fn in_force(&self) -> u8 {
         self.versions.max(1)
@@ -37,7 +37,7 @@ impl ReferenceRetention {
 }
 
 impl Label {
-    /// The name for the versions of this reference. `None` if the name is too long, or belongs to the program.
+    /// The pin name for the versions of this reference. `None` if the name is too long, or is reserved.
     #[must_use]
     pub fn version_pin(&self) -> Option<Self> {
         if Reserved::covers(self.as_str()) { None } else { Self::new(format!("{VERSION_PINS}{self}")).ok() }
@@ -50,8 +50,8 @@ impl Label {
     }
 }
 
-/// The most versions that a reference can be asked to keep.
+/// The maximum number of versions that a reference can be asked to keep.
 pub const VERSIONS_MAX: u8 = 100;
 
-/// The beginning of the names of versions.
+/// The name prefix of version pins.
 pub const VERSION_PINS: &str = "blockraft/ref/";

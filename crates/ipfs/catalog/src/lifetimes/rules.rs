@@ -74,7 +74,8 @@ impl PinRules<'_, '_> {
         Ok(DagOutcome::Done)
     }
 
-    /// Changes nothing in a catalog without reports, whose format may be an earlier one.
+    /// Ends the round of clock reports. Changes nothing in a catalog without reports, which may be in an earlier
+    /// format.
     pub(crate) fn forget_clocks(&mut self) -> Result<(), RowError> {
         let key = self.gradual.store.keys.clocks();
         if self.gradual.store.has(self.dag.view(), &key)? {
@@ -98,7 +99,8 @@ impl PinRules<'_, '_> {
         let is_plain = self.gradual.owner().is_none() && request.name.as_str().is_empty();
         let has_immediate = is_plain && self.dag.has_pin(root.vertex, mode)?;
         if has_immediate && expires.is_some() {
-            // An immediate pin has no record for an expiry, so a complete twin takes its place.
+            // An immediate pin has no record in which to store an expiry, so an equivalent complete gradual pin
+            // replaces it.
             if !pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete) {
                 return Ok(DagOutcome::PinIncomplete);
             }
@@ -111,8 +113,8 @@ impl PinRules<'_, '_> {
         Ok(outcome)
     }
 
-    /// Ends each command. If the command has moved a reference, changed its retention or completed a version, the
-    /// target gets its version, perhaps as `new_id`, and surplus versions go.
+    /// Runs after each command. If the command has moved a reference, changed its retention or completed a version,
+    /// this gives the target a version pin (a new one gets `new_id`) and releases surplus versions.
     pub(crate) fn keep_versions(&mut self, position: Position, new_id: PinId) -> Result<(), RowError> {
         let Some((name, author)) = self.gradual.reviewed.take() else { return Ok(()) };
         let Some(pin_name) = name.version_pin() else { return Ok(()) };
@@ -124,7 +126,7 @@ impl PinRules<'_, '_> {
         }
         let store = &self.gradual.store;
         let Some(reference) = store.record::<Reference>(self.dag.view(), &store.keys.reference(name.as_str()))? else {
-            // The retention of a site, or of a reference that is yet to be set, stays.
+            // The retention record is kept for a site, and for a reference that hasn't been set yet.
             let stays = before.is_empty() || !retention.servers.is_empty();
             return self.retain(&name, stays.then_some(&retention), &before);
         };
@@ -153,7 +155,8 @@ impl PinRules<'_, '_> {
         self.retain(&name, Some(&retention), &surplus)
     }
 
-    /// Takes the author's complete pin like `wanted`. Otherwise the version has no owner, so that no quota stops it.
+    /// Reuses the author's complete pin that matches `wanted` as the version. Otherwise the version is a pin without an
+    /// owner, so that no quota stops it.
     fn take_version(
         &mut self,
         new_id: PinId,
@@ -172,7 +175,7 @@ impl PinRules<'_, '_> {
         wanted.holding = HoldMode::Shared;
         wanted.terms.waits = true;
         self.gradual.open(self.dag, new_id, wanted)?;
-        // One step completes the version if another pin shares the whole graph.
+        // One step completes the version if another pin shares the whole DAG.
         self.gradual.advance(self.dag, &new_id).map(|_| new_id)
     }
 

@@ -16,7 +16,8 @@ use crate::storage::consistent_view::{RowError, record_in};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
-/// The record exists from the raise of the version until the index is complete.
+/// Tracks which older pins still have to be indexed. The record exists from when the cluster version is raised until
+/// the index is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IndexBacklog {
     /// The index has the pins up to here.
@@ -26,7 +27,7 @@ pub(crate) struct IndexBacklog {
 }
 
 impl IndexBacklog {
-    /// `None` if the index is complete.
+    /// Loads the backlog; `None` if the index is complete.
     pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, RowError> {
         if version_in(view, keys)? < ClusterVersion::Upkeep {
             return Ok(Some(Self::default()));
@@ -38,12 +39,12 @@ impl IndexBacklog {
         IndexKeyTag::Backlog.key(keys, &[])
     }
 
-    /// Whether the index has the pins at a place.
+    /// Whether the pins at `pin_cursor` are in the index.
     pub(crate) fn is_indexed(backlog: Option<Self>, pin_cursor: PinCursor) -> bool {
         backlog.is_none_or(|backlog| Some(pin_cursor) <= backlog.done || backlog.is_new(pin_cursor))
     }
 
-    /// The place from which a pass over older pins goes on.
+    /// The cursor from which the scan of older pins continues, skipping the newer gradual pins.
     pub(crate) fn skip_new(self, pin_cursor: PinCursor) -> PinCursor {
         if self.is_new(pin_cursor) { PinCursor::Immediate(None) } else { pin_cursor }
     }
@@ -52,7 +53,7 @@ impl IndexBacklog {
         matches!((pin_cursor, self.raise), (PinCursor::Gradual(id), Some(raise)) if raise < id)
     }
 
-    /// The command `raise` brings the index. A small catalog is indexed at once.
+    /// Starts indexing when the command `raise` raises the cluster version. A small catalog is indexed at once.
     pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
         if pins > SMALL as u64 || dag.has_more_block_refs_than(SMALL)? {
@@ -90,5 +91,6 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// The most pins, and the most bonds, of a catalog without a backlog. The number belongs to the format.
+/// A catalog with at most this many pins, and this many `BlockRefs` records, is indexed at once, without a backlog. The
+/// number is part of the format.
 const SMALL: usize = 256;

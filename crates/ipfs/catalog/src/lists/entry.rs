@@ -18,14 +18,14 @@ use crate::storage::consistent_view::{RowError, pin_in};
 use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, encode};
 
-/// A pin as lists see it.
+/// A pin's entry in the pin index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PinListEntry {
     pub(crate) owner: Option<Owner>,
     pub(crate) class: PinClass,
     pub(crate) name: String,
     pub(crate) moment: u64,
-    /// The end of the keys: the inverted moment, and the inverted id or the root.
+    /// The suffix of the entry's keys: the inverted timestamp, then the inverted id or the root.
     rank: Vec<u8>,
 }
 
@@ -37,7 +37,7 @@ impl PinListEntry {
         }
     }
 
-    /// `None` for a pin that is being released, or is internal.
+    /// The entry for a gradual pin; `None` if the pin is being released, or is internal.
     pub(crate) fn gradual(id: PinId, pin: &GradualPin) -> Option<Self> {
         if pin.phase == PinPhase::Releasing || pin.is_internal() {
             return None;
@@ -53,7 +53,7 @@ impl PinListEntry {
         Some(Self {
             owner: pin.owner.clone(),
             class: PinClass { is_pin_request, is_complete: pin.phase == PinPhase::Complete },
-            // An order without a name is stored under the key of its note.
+            // An unnamed pin request is stored with the key of its note as its name.
             name: if name == PIN_REQUEST_NOTE { "" } else { name }.to_owned(),
             moment,
             rank: [&(!moment).to_be_bytes()[..], &[GRADUAL], &opened, &number].concat(),
@@ -81,7 +81,8 @@ impl PinListEntry {
         self.scopes().map(move |owner| PinTimeline::new(keys, owner, self.class))
     }
 
-    /// The records by time and by name. Each holds the name, so that a search reads only the pins that match.
+    /// The entry's records in the time index and the name index. Each holds the name, so that a search reads only the
+    /// pins that match.
     pub(crate) fn records(&self, keys: KeySpace) -> impl Iterator<Item = Pair> {
         let by_name = self.scopes().filter(|_| !self.name.is_empty()).map(move |owner| named(keys, owner, &self.name));
         let starts = self.timelines(keys).map(|timeline| timeline.entries).chain(by_name);
@@ -93,10 +94,10 @@ impl PinListEntry {
     }
 }
 
-/// The start of all keys of the pins with this name, whatever the case of its ASCII letters.
+/// The key prefix of all pins with this name, ignoring ASCII case.
 ///
-/// The tables of Unicode change with the compiler, so no key may depend on them. Only the Kelvin sign has its lower case
-/// in ASCII.
+/// Unicode tables change with the compiler version, so no key may depend on them. The Kelvin sign is the only non-ASCII
+/// character whose lower case is ASCII.
 pub(crate) fn named(keys: KeySpace, owner: Option<&Owner>, name: &str) -> Vec<u8> {
     let folded = name.replace('\u{212a}', "k").to_ascii_lowercase();
     let hash = Multihash::of(HashCode::Sha2_256, folded.as_bytes());

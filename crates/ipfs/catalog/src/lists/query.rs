@@ -1,4 +1,4 @@
-//! The conditions of a search among pins, and a place in its result.
+//! The filters of a pin search, and a position in its results.
 
 use core::fmt;
 
@@ -10,23 +10,23 @@ use crate::lists::timeline::PinClass;
 use crate::pins::pin_id::PinCursor;
 use crate::storage::record::{decode, encode};
 
-/// Conditions that a pin has to meet together. The default takes all pins.
+/// Conditions that a pin must all meet. The default matches all pins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PinQuery {
     /// The name.
     pub name: Option<String>,
-    /// Whether `name` may be any part of the name. Such a search reads all names.
+    /// Whether `name` may match any substring of the pin's name. Such a search reads all names.
     pub is_partial: bool,
     /// Whether names are compared in lower case.
     pub ignores_case: bool,
     /// Whether the pin has to be complete, or incomplete.
     pub is_complete: Option<bool>,
-    /// Whether the pin has to be recursive, and ordered or named by a user.
+    /// Whether the pin has to be recursive, and either come from a pin request or be named by a user.
     pub only_pin_requests: bool,
-    /// A later [moment](crate::PinId::moment) than the pin's.
+    /// Matches only pins whose [timestamp](crate::PinId::moment) is before this one.
     pub before: Option<u64>,
-    /// An earlier [moment](crate::PinId::moment) than the pin's.
+    /// Matches only pins whose [timestamp](crate::PinId::moment) is after this one.
     pub after: Option<u64>,
 }
 
@@ -41,7 +41,7 @@ impl PinQuery {
         })
     }
 
-    /// Whether a moment meets the conditions.
+    /// Whether a timestamp meets the conditions.
     #[must_use]
     pub fn takes_moment(&self, moment: u64) -> bool {
         self.before.is_none_or(|before| moment < before) && self.after.is_none_or(|after| after < moment)
@@ -62,14 +62,14 @@ impl PinQuery {
         })
     }
 
-    /// The name, if the index by name has all matches under it.
+    /// The name to look up, if the name index lists all matches under it.
     pub(crate) fn indexed_name(&self) -> Option<&str> {
         self.name
             .as_deref()
             .filter(|name| !name.is_empty() && !self.is_partial && (!self.ignores_case || name.is_ascii()))
     }
 
-    /// The least and the greatest age, unless no moment meets the conditions.
+    /// The lowest and the highest age (inverted timestamp) that match; `None` if no timestamp does.
     pub(crate) fn ages(&self) -> Option<(u64, u64)> {
         let newest = self.before.map_or(Some(u64::MAX), |before| before.checked_sub(1))?;
         let oldest = self.after.map_or(Some(0), |after| after.checked_add(1))?;
@@ -77,7 +77,7 @@ impl PinQuery {
     }
 }
 
-/// The place at which a search goes on. Any member can read its text.
+/// The position from which a search continues. Any member can parse its text form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinListPosition(pub(crate) QueryPosition);
 
@@ -90,10 +90,11 @@ pub(crate) enum QueryPosition {
 }
 
 impl PinListPosition {
-    /// The start of a search without the index, in no order of time: the quicker way to read all pins of the cluster.
+    /// The start of a search that bypasses the index and isn't sorted by time. This is the faster way to read all pins
+    /// of the cluster.
     pub const UNSORTED: Self = Self(QueryPosition::Scan(None));
 
-    /// Reads the text of a place.
+    /// Parses the text form of a position.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         decode(&HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?).ok().map(Self)

@@ -19,7 +19,7 @@ impl<T: Table> CatalogReader<T> {
     /// A page of at most `limit` (1 to [`LIST_LIMIT_MAX`]) pins of an owner, or of all pins, the newest first.
     ///
     /// A search that begins before the index is complete has the order of [`pins`](Self::pins), and never splits the
-    /// immediate pins of a block. Pins of the mutable folders, and pins that are being released, are left out.
+    /// immediate pins of a block. MFS pins, and pins that are being released, are left out.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -80,7 +80,7 @@ impl PinSearch<'_> {
         let from = from.max(first.to_be_bytes().to_vec());
         let mut found = Vec::new();
         let mut looks = limit;
-        // One more rank tells whether a page follows.
+        // Reading one extra entry shows whether another page follows.
         if let Some(name) = query.indexed_name() {
             found = ranks(view, &named(keys, owner, name), &from, last, looks + 1)?;
         } else {

@@ -1,8 +1,9 @@
-//! The records of the index within the ledger.
+//! The key tags of the pin index, whose records are stored in the ledger.
 
 use crate::storage::keys::KeySpace;
 
-/// A *scope* is an owner or the whole cluster, and a *rank* is the inverted time of a pin with its id.
+/// The kinds of index records. A *scope* is an owner or the whole cluster, and a *rank* is the inverted time of a pin
+/// with its id.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(crate) enum IndexKeyTag {

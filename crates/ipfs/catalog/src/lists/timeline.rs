@@ -1,7 +1,8 @@
-//! Pins in the order of time, below a tree of counters.
+//! Pins sorted by time, with a tree of counters above them.
 //!
-//! A scan pays for each removed key in its range until the table is compacted. So readers descend the tree with point
-//! reads, and scan only the leaves that have pins. Keys hold the inverted moment, the *age*, so that the newest pin is first.
+//! A scan is slowed by each deleted key in its range until the table is compacted. So readers descend the tree with
+//! point reads, and scan only the leaves that have pins. Keys hold the inverted timestamp, called the *age*, so that
+//! the newest pin is first.
 
 use blockraft_table::table::{Pair, View};
 
@@ -13,7 +14,7 @@ use crate::storage::overlay::after_prefix;
 
 /// The pins of one class, of one owner or of the whole cluster.
 pub(crate) struct PinTimeline {
-    /// The start of the keys of all entries.
+    /// The key prefix of all entries.
     pub(crate) entries: Vec<u8>,
     counters: Vec<u8>,
 }
@@ -31,7 +32,7 @@ pub(crate) type SpanCounts = Vec<(u16, u64)>;
 /// A node of the tree: a range of ages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AgeSpan {
-    /// The ages differ in so many low bits.
+    /// The number of low bits in which the span's ages differ.
     bits: u8,
     first: u64,
 }
@@ -47,14 +48,15 @@ impl PinTimeline {
         Self { entries: IndexKeyTag::ByTime.key(keys, name), counters: IndexKeyTag::Counters.key(keys, name) }
     }
 
-    /// Reads the key of a counter behind its tag.
+    /// Parses the part of a counter's key after the tag.
     pub(crate) fn of_counter(keys: KeySpace, key: &[u8]) -> Option<(Self, AgeSpan)> {
         let (name, &[bits, first @ ..]) = key.split_last_chunk::<9>()?;
         let span = AgeSpan { bits, first: u64::from_be_bytes(first) };
         LEVELS.contains(&bits).then(|| (Self::named(keys, name), span))
     }
 
-    /// The key of each counter above a moment, and the part with the moment.
+    /// For each level of the tree, the key of the counter that covers a timestamp, and the part of its span that
+    /// contains the timestamp.
     pub(crate) fn path(&self, moment: u64) -> [(Vec<u8>, u16); LEVELS.len()] {
         let mut span = AgeSpan::ROOT;
         LEVELS.map(|_| {
@@ -141,7 +143,7 @@ impl AgeSpan {
     }
 }
 
-/// The first records below `start` from the rank `from` to the age `last`, each under its rank.
+/// The first records with the key prefix `start`, from the rank `from` to the age `last`, each with its rank.
 pub(crate) fn ranks(
     view: &dyn View,
     start: &[u8],
@@ -162,7 +164,7 @@ pub(crate) fn scope(owner: Option<&Owner>) -> Vec<u8> {
     [owner.map_or("", Owner::as_str).as_bytes(), &[0xff]].concat()
 }
 
-/// The bits of the spans with a counter. They belong to the format.
+/// The width in bits of the spans at each level of counters. The numbers are part of the format.
 pub(crate) const LEVELS: [u8; 5] = [64, 52, 46, 40, 34];
 
 /// A leaf spans 268 ms.

@@ -1,6 +1,6 @@
-//! Brings the index up to the changes of a run.
+//! Updates the pin index after a run of entries has been applied.
 //!
-//! A pin that is opened and completed in one run is indexed once, and the pins of a run share the writes of counters.
+//! A pin that is opened and completed in one run is indexed once, and the pins of a run share the counter writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -15,7 +15,7 @@ use blockraft_table::table::WriteError;
 pub struct AppliedEntry {
     /// The position of the entry.
     pub position: Position,
-    /// The outcome of each command in the body, in order; empty for an entry of consensus itself.
+    /// The outcome of each command in the body, in order; empty for one of Raft's own entries.
     pub outcomes: Vec<AnyOutcome>,
     /// The changes for the data plane, in order.
     pub effects: Vec<PayloadChange>,
@@ -26,7 +26,7 @@ pub struct AppliedEntry {
 pub enum PayloadChange {
     /// The block became visible: the payload must stay.
     Live {
-        /// The name of the block.
+        /// The block's multihash.
         multihash: Multihash,
         /// The length of the block in bytes.
         length: u32,
@@ -37,7 +37,7 @@ pub enum PayloadChange {
     /// The block became invisible: the payload may be reclaimed once the log is compacted past this entry, unless the
     /// block is visible again by then.
     Dead {
-        /// The name of the block.
+        /// The block's multihash.
         multihash: Multihash,
         /// The length of the block in bytes.
         length: u32,
@@ -98,7 +98,7 @@ pub enum ApplyError {
         #[source]
         source: WriteError,
     },
-    /// A write or a flush failed before: no entry is applied until the catalog is opened anew.
+    /// A write or a flush failed before: no entry is applied until the catalog is reopened.
     #[error("the catalog stopped after a failed write or flush")]
     Stopped,
 }

@@ -8,9 +8,9 @@ use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::tiering::command_position::CommandPosition;
 
-/// The effect of one [`DagCommand`](crate::DagCommand), or the reason for none.
+/// The effect of one [`DagCommand`](crate::DagCommand), or the reason why it had none.
 ///
-/// The order of the variants belongs to the format of outcomes: new variants come last.
+/// The order of the variants is part of the outcome format: add new variants at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagOutcome {
@@ -24,39 +24,39 @@ pub enum DagOutcome {
         /// The existing pin.
         pin: PinId,
     },
-    /// No change: the pin does not exist, or all its blocks were given back.
+    /// No change: the pin does not exist, or all its blocks were released.
     PinAbsent,
     /// All blocks that the pin covers are held.
     PinComplete,
     /// The step is done, and further steps have work to do.
     PinGoesOn {
-        /// The number of known vertices that the pin does not hold yet, or has yet to give back.
+        /// The number of known DAG nodes that the pin does not hold yet, or has yet to release.
         wanted: u64,
     },
-    /// No vertex can be held until blocks or links arrive: each wanted vertex was examined without success.
+    /// No DAG node can be held until blocks or links arrive: each wanted DAG node was examined without success.
     /// [`CatalogReader::lacking`](crate::CatalogReader::lacking) names the missing parts.
     PinStuck {
-        /// The number of vertices without a block or without links.
+        /// The number of DAG nodes without a block or without links.
         lacking: u64,
     },
-    /// The pin is being released: further steps give its blocks back.
+    /// The pin is being released: further steps drop its holds.
     PinReleasing,
-    /// All blocks of the pin were given back, and the pin does not exist any more.
+    /// All blocks of the pin were released, and the pin does not exist any more.
     PinReleased,
     /// No change: the session of the command has already carried the command out.
     Repeated {
         /// The entry that carried the command out.
         position: Position,
     },
-    /// No change: the session refuses the command, or used its turn for another command. The
+    /// No change: the session rejects the command, or has used its request id for another command. The
     /// [outcome](Outcome::session_rejection) says why.
     Refused {
-        /// The answer of the session.
+        /// The outcome that the session returned.
         outcome: Outcome,
     },
     /// The reference is set, moved or deleted.
     ReferenceMoved,
-    /// No change: the reference is not as expected.
+    /// No change: the reference doesn't have the expected value.
     ReferenceDiffers,
     /// The import is ended, the pin is complete, and the reference is moved.
     Published,
@@ -71,7 +71,7 @@ pub enum DagOutcome {
         /// The total length of these blocks in bytes.
         bytes: u64,
     },
-    /// No change: an import is open that began before the first collection of this kind, and protects all blocks.
+    /// No change: an open import began before the first `CollectOlder`, and therefore protects all blocks.
     CollectionHeld,
     /// The blocks that are visible stay until all open imports have ended.
     Renewed,
@@ -84,9 +84,9 @@ pub enum DagOutcome {
     },
     /// No change: the maximum number of imports is open.
     ImportsFull,
-    /// The root had a complete pin with this mode and name. If that pin has another spelling, `pin` needs steps.
+    /// The root had a complete pin with this mode and name. If that pin has another CID version, `pin` needs steps.
     AlreadyPinned {
-        /// The pin with the requested spelling.
+        /// The pin with the requested CID version.
         pin: PinId,
     },
     /// No change: the pin exists with other notes.
@@ -98,9 +98,9 @@ pub enum DagOutcome {
         /// The widest mode among the pins; `None` if there was no such pin.
         widest: Option<PinMode>,
     },
-    /// A command for a bucket is carried out.
+    /// A tiered storage command was executed.
     ColdDone {
-        /// The stamp of the command.
+        /// The position of the command in the log.
         stamp: CommandPosition,
     },
     /// No change: the state of the bucket doesn't allow the command.
@@ -109,7 +109,7 @@ pub enum DagOutcome {
     Done,
     /// No change: the owner does not exist.
     OwnerAbsent,
-    /// The owner has no room for the upload, for another pin, or for the next block of a pin.
+    /// The owner's quota has no free space for the upload, for another pin, or for the next block of a pin.
     OverQuota,
     /// No change: the owner lacks the right, or the [change of the owner](crate::OwnerChange) is refused.
     NotAllowed,

@@ -15,7 +15,7 @@ pub struct RecordedOutcome {
     pub position: Position,
 }
 
-/// The effect of one command, or the reason for none.
+/// The effect of one command, or the reason why it had none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "u8", try_from = "u8")]
 pub enum Outcome {
@@ -51,13 +51,13 @@ pub enum Outcome {
     ImportExpired,
     /// The links of the block are recorded.
     Linked,
-    /// No change: a block has links and pins under [few](crate::block_refs::CODECS_MAX) codecs at most.
+    /// No change: a block may have links and pins under only [a few](crate::block_refs::CODECS_MAX) codecs.
     TooManyCodecs,
     /// All blocks that the pin covers are held.
     Pinned,
     /// The pin existed before.
     AlreadyPinned,
-    /// No change: blocks, or their links, are missing in the graph below the root.
+    /// No change: blocks, or their links, are missing in the DAG below the root.
     /// [`CatalogReader::reach`](crate::CatalogReader::reach) names the missing parts.
     Incomplete,
     /// No change: the pin would cover [too much](crate::pin::PinLimits).
@@ -104,7 +104,7 @@ pub enum DecodeOutcomesError {
     /// A list with outcomes of gradual pins or references can't be read.
     #[error("reading the outcomes of gradual pins or references")]
     Malformed,
-    /// The number of no known outcome.
+    /// An outcome's number is unknown.
     #[error("unknown outcome {found}")]
     Unknown {
         /// The number.

@@ -1,4 +1,4 @@
-//! The encoding of a list of outcomes, as the leader answers a forwarded batch.
+//! The encoding of a list of outcomes, as the leader sends it in response to a forwarded batch.
 //!
 //! A list of basic outcomes has a compact form, of version 1 or 2. Any other list has version 3, and uses postcard.
 
@@ -114,5 +114,5 @@ const REPEATS_VERSION: u8 = 2;
 /// A list with outcomes of gradual pins or references.
 const DAG_VERSION: u8 = 3;
 
-/// The flag in the byte of an outcome for a position that follows.
+/// The flag in an outcome's byte that says that a position follows.
 const REPEATED: u8 = 0x80;

@@ -11,7 +11,7 @@ use crate::outcomes::outcome::Outcome;
 
 /// An outcome that the requested command never has.
 ///
-/// A session answers a reused turn with the outcome of the command that used the turn first.
+/// If a request id is reused, the session returns the outcome of the command that used the id first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[error("the outcome {outcome:?} doesn't match the submitted command")]
 pub struct ForeignOutcome {
@@ -215,7 +215,7 @@ impl Command {
 
     /// Whether the command is idempotent, so that a later repetition does no harm.
     ///
-    /// An unused session or import expires; links, and the statement that an import goes on, stay true.
+    /// An unused session or import expires; recording links again, or keeping an import alive again, is harmless.
     #[must_use]
     pub(crate) const fn is_idempotent(&self) -> bool {
         match self {

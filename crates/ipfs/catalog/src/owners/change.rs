@@ -9,18 +9,18 @@ use crate::pins::label::Label;
 
 /// A change of an owner. The outcome is `Done`, `OwnerAbsent`, or the refusal that the variant names.
 ///
-/// The order of the variants belongs to the format of a batch: new variants come last.
+/// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum OwnerChange {
     /// Create or change the owner. `NotAllowed` for more than [`GRANTS_MAX`](crate::GRANTS_MAX) references, for a
-    /// reference below `blockraft/`, and for the end of sharing while the owner has shared pins.
+    /// reference below `blockraft/`, and for revoking the right to share while the owner has shared pins.
     Set(OwnerUpdate),
     /// Remove the owner. `NotAllowed` while the owner has pins or uploads.
     Remove,
-    /// Count blocks as uploads, before their put. `OverQuota` unless all fit. Pinned blocks, and those that the owner
-    /// has paid for, are free. Needs no turn. The charges can't be discarded, so the command also acknowledges the blocks
-    /// of an [`Upload`](Self::Upload).
+    /// Count blocks as uploads, before they are put. `OverQuota` unless all fit. Pinned blocks, and those that the
+    /// owner is already charged for, are free. Needs no request id. The charges can't be discarded, so the command also
+    /// acknowledges the blocks of an [`Upload`](Self::Upload).
     Charge(Uploads),
     /// Like [`Charge`](Self::Charge), for an upload that can be [discarded](Self::Discard).
     Upload {
@@ -56,7 +56,7 @@ pub(crate) fn may_keep(import: ImportId, upload: u64, announced: LogIndex) -> bo
     if names_import { OwnerChange::upload_of(import) == upload } else { import.opened <= announced }
 }
 
-/// An upload's number ends with so many bits of its import's number. All releases must agree on this.
+/// The number of low bits of an upload's number that come from its import's number. All releases must agree on this.
 const IMPORT_NUMBER_BITS: u32 = 24;
 
 /// The parts of an [`OwnerRecord`](crate::OwnerRecord) to change. The default changes none.

@@ -1,4 +1,4 @@
-//! The record of who pays for a block that no pin holds.
+//! Records which owners are charged for a block that no pin holds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub(crate) struct BlockCharges {
     pub(crate) announced: LogIndex,
     /// The bytes that each owner has paid.
     pub(crate) payers: BTreeMap<Owner, u32>,
-    /// The uploads behind each payment. A payment that isn't listed here can't be discarded.
+    /// The uploads that each owner's charge belongs to. A charge that isn't listed here can't be discarded.
     #[serde(skip)]
     pub(crate) uploads: BTreeMap<Owner, BTreeSet<u64>>,
 }
@@ -27,7 +27,7 @@ impl BlockCharges {
         [&keys.ledger(CHARGES), multihash.as_bytes()].concat()
     }
 
-    /// Reads a record with its key behind the tag.
+    /// Decodes a record, and the part of its key after the tag.
     pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Multihash, Self), DecodeRecordError> {
         Ok((
             Multihash::from_bytes(key).map_err(|source| DecodeRecordError::Key { source })?,
@@ -83,14 +83,15 @@ impl BlockCharges {
 /// The tag of these records in the ledger.
 pub(crate) const CHARGES: u8 = b'c';
 
-/// The tag of the number of these records, which is stored unless it is 0.
+/// The tag of the record that counts these records. It is stored unless the count is 0.
 pub(crate) const CHARGED_BLOCKS: u8 = b'n';
 
-/// Further owners get the block for free, which bounds the record. The number belongs to the format.
+/// The maximum number of owners that are charged for one block. Further owners get it for free, which limits the
+/// record's size. The number is part of the format.
 pub(crate) const PAYERS_MAX: usize = 16;
 
-/// With more uploads of one block, the owner's charge can't be discarded. The number belongs to the format.
+/// With more uploads of one block, the owner's charge can't be discarded. The number is part of the format.
 const UPLOADS_MAX: usize = 64;
 
-/// The record with uploads.
+/// The record version that includes uploads.
 const UPLOADS_VERSION: u8 = 2;

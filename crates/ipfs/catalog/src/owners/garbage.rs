@@ -39,7 +39,8 @@ impl GradualRun {
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
-    /// Follows a put. A block that somebody else has stored too is no longer the owner's to lose.
+    /// Updates the block's origin after a put. Once somebody else has stored the block too, it can no longer be deleted
+    /// as the owner's garbage.
     pub(crate) fn note_put(
         &mut self,
         dag: &DagRun<'_>,
@@ -51,7 +52,7 @@ impl GradualRun {
         origin.map_or(Ok(()), |origin| self.change_origin(dag, name, &origin, None))
     }
 
-    /// Follows a change of a block's presence, holders or charges.
+    /// Updates the owner's garbage after a block's presence, holders or charges have changed.
     pub(super) fn review_garbage(&mut self, dag: &DagRun<'_>, name: &Multihash) -> Result<(), RowError> {
         let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
         let is_used = dag.has_holder(name)? || self.store.has(dag.view(), &BlockCharges::key(self.store.keys, name))?;
@@ -60,7 +61,7 @@ impl GradualRun {
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
-    /// Replaces the part `before` of an owner's waste by `after`.
+    /// Subtracts `before` from an owner's uncharged bytes, and adds `after`.
     pub(super) fn change_uncharged(
         &mut self,
         view: &dyn View,
@@ -116,5 +117,6 @@ impl GradualRun {
     }
 }
 
-/// A node uses one session at a time for all uploads of owners. The number belongs to the format.
+/// The maximum number of sessions in a block's origin record. A node uses one session at a time for all uploads of
+/// owners. The number is part of the format.
 const SESSIONS_MAX: usize = 16;

@@ -1,4 +1,4 @@
-//! The name of a user whose pins are apart from those of all others.
+//! The name of an owner: a tenant whose pins are separate from those of all others.
 
 use core::fmt;
 use core::str::FromStr;

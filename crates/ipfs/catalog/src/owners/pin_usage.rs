@@ -1,5 +1,5 @@
-//! How pins count since [`ClusterVersion::Hosting`](crate::ClusterVersion::Hosting): the largest pin of each root counts,
-//! and a pin request counts when it is complete.
+//! How pins count towards an owner's usage since [`ClusterVersion::Hosting`](crate::ClusterVersion::Hosting): the
+//! largest pin of each root counts, and a pin request counts when it is complete.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,8 @@ pub(crate) fn counted_bytes(pin: &GradualPin) -> u64 {
 }
 
 impl GradualRun {
-    /// Follows the change of a pin's record. The index by root must be up to date for all other pins.
+    /// Updates the owner's usage after a pin's record has changed. The index by root must be up to date for all other
+    /// pins.
     pub(crate) fn count_usage(
         &mut self,
         view: &dyn View,

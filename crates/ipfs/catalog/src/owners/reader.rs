@@ -113,8 +113,9 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value })
     }
 
-    /// The changes that discard what uploads have neither pinned nor acknowledged when their import ended, as after a crash
-    /// of their node. Reads the same page as [`refundable`](Self::refundable), and only charges up to `through`.
+    /// The commands that discard abandoned uploads: blocks that were neither pinned nor acknowledged when their
+    /// upload's import ended, for example because the node crashed. Reads the same page as
+    /// [`refundable`](Self::refundable), and only charges up to `through`.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -146,7 +147,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(changes)
     }
 
-    /// What an owner stores outside its quota.
+    /// The bytes that an owner stores without being charged for them.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -226,7 +227,8 @@ impl<T: Table> CatalogReader<T> {
             .collect()
     }
 
-    /// The least size of a pin that has stopped at its owner's quota: what it holds, and the block that didn't fit.
+    /// The minimum size of a pin that has stopped at its owner's quota: the bytes that it holds, plus the block that
+    /// didn't fit.
     pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, RowError> {
         let next = pin.stopped_at.as_deref().filter(|name| pin.blocks == 0 || **name != pin.root.multihash);
         let Some(name) = next else { return Ok(pin.bytes) };
@@ -235,7 +237,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(pin.bytes.saturating_add(row_in(view.as_ref(), keys, name)?.map_or(0, |row| u64::from(row.length))))
     }
 
-    /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and still can't go on.
+    /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and still can't continue.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -25,7 +25,7 @@ pub struct OwnerRecord {
     pub usage: OwnerUsage,
 }
 
-/// What an owner stores. Pins that are being released don't count.
+/// An owner's storage usage. Pins that are being released don't count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OwnerUsage {
@@ -48,7 +48,7 @@ impl OwnerRecord {
         self.quota.map(|quota| quota.saturating_sub(self.usage.bytes()))
     }
 
-    /// The most pins of the owner; `None` without a quota. A pin without bytes takes space too.
+    /// The maximum number of pins of the owner; `None` without a quota. A pin without bytes takes space too.
     #[must_use]
     pub fn pins_max(&self) -> Option<u64> {
         self.quota.map(|quota| FREE_PINS + quota / QUOTA_PER_PIN)
@@ -62,7 +62,7 @@ impl OwnerRecord {
         [&keys.ledger(OWNERS), owner.as_str().as_bytes()].concat()
     }
 
-    /// Reads a record with its key behind the tag.
+    /// Decodes a record, and the part of its key after the tag.
     pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Owner, Self), DecodeRecordError> {
         Ok((Owner::new(String::from_utf8_lossy(key)).map_err(|_| DecodeRecordError::Pin)?, decode(record)?))
     }
@@ -100,7 +100,7 @@ impl OwnerUsage {
     }
 }
 
-/// The most references that one owner may change.
+/// The maximum number of references that one owner may change.
 pub const GRANTS_MAX: usize = 64;
 
 /// The tag of these records in the ledger.
@@ -109,6 +109,6 @@ pub(crate) const OWNERS: u8 = b'o';
 /// The start of the names of pins that peers may fetch.
 pub(crate) const SHARED_PREFIX: &str = "public/";
 
-/// Both numbers belong to the format.
+/// Both numbers are part of the format.
 const FREE_PINS: u64 = 1_000;
 const QUOTA_PER_PIN: u64 = 1_024;

@@ -1,4 +1,4 @@
-//! What an owner may do, and how its rights change.
+//! Checks an owner's rights, and applies changes to them.
 
 use blockraft_types::LogIndex;
 
@@ -15,7 +15,8 @@ use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
-    /// Why the current author may not give this command. The rules of pins see to it that a root leads to no foreign pin.
+    /// The rejection, if the current author may not issue this command. The pin rules ensure separately that a root
+    /// never selects another owner's pin.
     pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<DagOutcome>, RowError> {
         let Some(owner) = self.gradual.owner() else { return Ok(None) };
         let Some(record) = self.gradual.owner_record(self.dag.view(), owner)? else {
@@ -42,7 +43,7 @@ impl PinRules<'_, '_> {
             {
                 Some(DagOutcome::NotAllowed)
             }
-            // A site must not serve what its owner doesn't pay for.
+            // A site must not serve content that its owner isn't charged for.
             RequestCommand::ChangeReference(change) => {
                 let Some(target) = &change.target else { return Ok(None) };
                 let root = PinRoot::any(PinRoot::for_cid(&target.0).vertex);
@@ -84,7 +85,7 @@ impl PinRules<'_, '_> {
     }
 }
 
-/// `None` if the update is refused.
+/// The record with the update applied; `None` if the update is rejected.
 fn updated(
     mut record: OwnerRecord,
     OwnerUpdate { quota, may_share, grant, revoke }: OwnerUpdate,

@@ -1,4 +1,4 @@
-//! The records of what an owner stores outside its quota.
+//! The records of the data that an owner stores without being charged for it.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::SessionId;
@@ -13,7 +13,7 @@ use crate::storage::keys::KeySpace;
 pub struct UnchargedBytes {
     /// Blocks that only this owner has stored, and that are neither pinned nor charged.
     pub garbage_bytes: u64,
-    /// The sizes of its incomplete pin requests.
+    /// The total size of the owner's incomplete pin requests.
     pub requested_bytes: u64,
 }
 

@@ -94,7 +94,7 @@ impl GradualRun {
         }
         let mut count = self.charged_blocks(dag.view())?;
         for (name, (is_new, charges)) in changed {
-            // A collection before the put would take the charge away with the old row.
+            // Otherwise a garbage collection before the put would remove the charge together with the old row.
             dag.renew(&name)?;
             let key = BlockCharges::key(self.store.keys, &name);
             let value = charges.encode();
@@ -155,7 +155,7 @@ impl GradualRun {
         Ok(DagOutcome::Done)
     }
 
-    /// Drops the charges that the last command has ended, and updates the owners' garbage.
+    /// Drops the charges for blocks that the last command pinned or removed, and updates the owners' garbage.
     pub(crate) fn discharge(&mut self, dag: &mut DagRun<'_>) -> Result<(), RowError> {
         self.drop_charges(dag)?;
         dag.discharged.iter().chain(&dag.unpinned).try_for_each(|name| self.review_garbage(dag, name))?;

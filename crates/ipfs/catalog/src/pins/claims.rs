@@ -1,4 +1,4 @@
-//! Which replacements may take a pin away.
+//! Tracks which pending replacements may release a pin.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use crate::pins::pin_id::PinId;
 /// A request for an existing pin cancels the claims of all earlier replacements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReplacementClaims {
-    /// The place in the log of the last such request.
+    /// The log position of the last such request.
     pub(crate) cancelled: Option<PinId>,
     /// A pin from before that request, which a later request has made the successor.
     pub(crate) renewed: Option<PinId>,

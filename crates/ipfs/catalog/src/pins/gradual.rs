@@ -1,11 +1,12 @@
-//! Gradual pins under construction while entries are applied.
+//! Pending changes to gradual pins while entries are applied.
 //!
-//! Each step examines a bounded part of a pin's frontier. While a pin fills, every vertex below the root is held, on
-//! the frontier, or reachable through a vertex on the frontier. While a pin is released, every held vertex is reachable
-//! from the frontier through held vertices: the links of a held block can't vanish.
+//! Each step examines a bounded part of a pin's frontier, the DAG nodes that the pin has yet to hold or release. While
+//! a pin fills, every DAG node below the root is held, on the frontier, or reachable through a DAG node on the
+//! frontier. While a pin is released, every held DAG node is reachable from the frontier through held DAG nodes: the
+//! links of a held block can't vanish.
 //!
-//! The steps here record a *private hold* for each pin and vertex. They serve direct pins, pins under a quota, and the
-//! commands of release 0.1.0. Other pins have [shared holds](crate::sharing).
+//! The steps here record a *private hold* for each pin and DAG node. They serve direct pins, pins under a quota, and
+//! the commands of release 0.1.0. Other pins have [shared holds](crate::sharing).
 
 use blockraft_types::{LogIndex, Position};
 
@@ -39,7 +40,7 @@ pub(crate) struct GradualRun {
     keys: KeySpace,
     limits: StepLimits,
     pub(crate) store: PinStore,
-    /// Counted in the totals of `store`, but not among its records.
+    /// The shared holds. They are counted in the totals of `store`, but aren't among its records.
     pub(crate) shares: RecordCache<DagNodeId, SharedHold>,
     /// The pins that were opened, filled or released, once per change.
     pub(super) changed: Vec<PinId>,
@@ -70,7 +71,7 @@ impl GradualRun {
         }
     }
 
-    /// Prepares for a command. The table has a record of the totals from then on, whatever comes of the command.
+    /// Prepares for a command. The table has a record of the totals from then on, whatever the command's outcome.
     pub(crate) fn begin(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
         if self.store.totals.is_none() {
             let record = TotalsRecord::load(dag.view(), self.keys).map_err(|error| match error {
@@ -94,7 +95,7 @@ impl GradualRun {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Upkeep)
     }
 
-    /// Likewise for [`ClusterVersion::Hosting`].
+    /// Whether the rules of [`ClusterVersion::Hosting`] apply.
     pub(crate) fn knows_hosting(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Hosting)
     }
@@ -114,7 +115,7 @@ impl GradualRun {
         self.reviewed = Some((reference, self.author.clone()));
     }
 
-    /// The owner who gives the current command.
+    /// The owner who issues the current command.
     pub(crate) fn owner(&self) -> Option<&Owner> {
         self.author.as_ref()?.owner.as_ref()
     }
@@ -124,7 +125,7 @@ impl GradualRun {
         Ok(self.pin(dag, id)?.filter(|pin| self.owner().is_none() || self.owner() == pin.owner.as_ref()))
     }
 
-    /// The pins with this owner, mode and name whose root matches, the pin without a recorded spelling first.
+    /// The pins with this owner, mode and name whose root matches, the pin without a recorded CID version first.
     pub(crate) fn named(
         &self,
         dag: &DagRun<'_>,
@@ -142,8 +143,8 @@ impl GradualRun {
         Ok(pins)
     }
 
-    /// The current owner's first `limit` pins with this mode whose root matches, and that pass a test. No pin of the mutable
-    /// folders does.
+    /// The current owner's first `limit` pins with this mode whose root matches, and that pass a test. MFS pins are
+    /// never included.
     pub(crate) fn search(
         &self,
         dag: &DagRun<'_>,
@@ -229,7 +230,7 @@ impl GradualRun {
         Ok(DagOutcome::PinOpened { pin: id })
     }
 
-    /// Begins to give back the blocks of a pin.
+    /// Begins to release the blocks of a pin.
     pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {
@@ -250,7 +251,7 @@ impl GradualRun {
         pin.stopped_at = None;
         self.store.take(RecordKind::Roots, self.keys.root_of(&pin));
         let root = pin.root;
-        // Otherwise the root is on the frontier already, or the next step begins with the root's share.
+        // Otherwise the root is on the frontier already, or the next step begins with the root's shared hold.
         if pin.holding == HoldMode::Private && self.store.holds(dag.view(), id, &root)? {
             self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, &root);
         }
@@ -258,7 +259,7 @@ impl GradualRun {
         Ok(DagOutcome::PinReleasing)
     }
 
-    /// Changes a reference that is as expected.
+    /// Changes a reference if it has the expected value.
     pub(crate) fn move_reference(
         &mut self,
         dag: &DagRun<'_>,
@@ -339,7 +340,7 @@ impl GradualRun {
         if pin.holding == HoldMode::Private {
             self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.free_bytes()))?;
         } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
-            // The pin is older than the quota, and its steps can't tell their price.
+            // The pin was opened before the quota was set, so its steps can't compute their cost against the quota.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
             SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
@@ -396,7 +397,7 @@ impl GradualRun {
         Ok(completeness(&pin))
     }
 
-    /// Stops before a block whose price exceeds what is left of `free_bytes`.
+    /// Does one step of a pin with private holds. Stops before a block whose cost exceeds the rest of `free_bytes`.
     fn private_step(
         &mut self,
         dag: &mut DagRun<'_>,
@@ -433,7 +434,7 @@ impl GradualRun {
         Ok(())
     }
 
-    /// Holds a wanted vertex if its block and links are present. Returns the number of links.
+    /// Holds a wanted DAG node if its block and links are present. Returns the number of links.
     fn try_hold(
         &mut self,
         dag: &mut DagRun<'_>,
@@ -475,7 +476,7 @@ impl GradualRun {
         Ok(links.as_slice().len())
     }
 
-    /// Gives a vertex back. Held vertices below join the frontier in the same step, while the links are still present.
+    /// Releases a DAG node. Held DAG nodes below join the frontier in the same step, while the links are still present.
     /// Returns the number of links.
     fn give_back(
         &mut self,
@@ -513,5 +514,5 @@ fn completeness(pin: &GradualPin) -> DagOutcome {
     if pin.phase == PinPhase::Complete { DagOutcome::PinComplete } else { DagOutcome::PinIncomplete }
 }
 
-/// Pins of a root that a search reads at a time.
+/// The number of a root's pins that a search reads at a time.
 const SEARCH_PAGE: usize = 64;

@@ -16,7 +16,7 @@ use crate::references::mfs::MFS_PIN;
 use crate::references::settings_records::DENYLIST_PIN;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
-/// A pin that takes hold of its blocks step by step.
+/// A pin that acquires holds on its blocks step by step.
 ///
 /// The counts omit subgraphs that other pins held before, until the pin is [measured](Self::needs_measuring).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encod
 pub struct GradualPin {
     /// The root.
     pub root: DagNodeId,
-    /// The extent.
+    /// Whether the pin is direct or recursive.
     pub mode: PinMode,
     /// The name, chosen by the user.
     pub name: Label,
@@ -34,13 +34,13 @@ pub struct GradualPin {
     pub opened: Position,
     /// The phase of the pin.
     pub phase: PinPhase,
-    /// The number of held vertices.
+    /// The number of held DAG nodes.
     pub vertices: u64,
-    /// The number of held blocks: two vertices may share a block.
+    /// The number of held blocks: two DAG nodes may share a block.
     pub blocks: u64,
     /// The total length of the held blocks in bytes.
     pub bytes: u64,
-    /// The vertices on the frontier.
+    /// The DAG nodes on the frontier.
     pub frontier: PinFrontier,
     /// The owner.
     #[serde(skip)]
@@ -48,10 +48,10 @@ pub struct GradualPin {
     /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::CommandAuthor).
     #[serde(skip)]
     pub created: Option<u64>,
-    /// The time from which on the pin may be released, in milliseconds since 1970.
+    /// The time from which the pin may be released, in milliseconds since 1970.
     #[serde(skip)]
     pub expires: Option<u64>,
-    /// The block for which the owner had no room in the last step.
+    /// The block that didn't fit into the owner's quota in the last step.
     #[serde(skip)]
     pub(crate) stopped_at: Option<Box<Multihash>>,
     #[serde(skip)]
@@ -62,10 +62,10 @@ pub struct GradualPin {
     pub(crate) claims: ReplacementClaims,
 }
 
-/// How a pin holds its blocks. The order of the variants belongs to the format.
+/// How a pin holds its blocks. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HoldMode {
-    /// The pin has a record at each vertex.
+    /// The pin has a record at each DAG node.
     #[default]
     Private,
     /// Steps replace the private holds by shared holds.
@@ -76,11 +76,11 @@ pub(crate) enum HoldMode {
     Unmeasured,
 }
 
-/// The size of a pinned graph.
+/// The size of a pinned DAG.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinSize {
-    /// The number of distinct vertices.
+    /// The number of distinct DAG nodes.
     pub vertices: u64,
     /// The number of distinct blocks.
     pub blocks: u64,
@@ -96,40 +96,41 @@ impl PinSize {
     }
 }
 
-/// What a [request](crate::NewPin) adds to the record of a pin.
+/// The attributes that a [request](crate::NewPin) adds to a pin's record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PinAttributes {
     pub(crate) version: Option<CidVersion>,
     /// Whether the pin stays after a failed request.
     pub(crate) waits: bool,
-    /// The root whose direct pin without a name goes when this pin is complete.
+    /// The root whose unnamed direct pin is removed when this pin is complete.
     pub(crate) replaces_direct: Option<PinRoot>,
 }
 
-/// What a gradual pin does.
+/// The phase of a gradual pin's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinPhase {
-    /// The pin takes hold of its blocks.
+    /// The pin is acquiring holds on its blocks.
     Filling,
     /// The pin holds all its blocks.
     Complete,
-    /// The pin gives its blocks back.
+    /// The pin is releasing its blocks.
     Releasing,
 }
 
-/// The vertices that a pin knows and has yet to hold or to give back.
+/// The DAG nodes that a pin has discovered, and has yet to hold or release.
 ///
-/// The frontier has two parts. Steps serve the vertices ahead first, so that missing blocks don't slow down the rest.
+/// The frontier has two parts. Steps examine the `ahead` part before the `lacking` part, so that missing blocks don't
+/// slow down the rest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinFrontier {
-    /// The number of vertices that no step has examined yet.
+    /// The number of DAG nodes that no step has examined yet.
     pub ahead: u64,
-    /// The number of vertices without a block or without links when a step examined them.
+    /// The number of DAG nodes without a block or without links when a step examined them.
     pub lacking: u64,
-    /// The last steps examined so many lacking vertices in a row without success.
+    /// The number of lacking DAG nodes that the last steps examined in a row without success.
     pub(crate) missed: u64,
-    /// The last vertex that a step examined in each part: the next step continues behind it.
+    /// The last DAG node that a step examined in each part: the next step continues after it.
     pub(crate) after_ahead: Option<DagNodeId>,
     pub(crate) after_lacking: Option<DagNodeId>,
     #[serde(skip)]
@@ -143,7 +144,8 @@ pub struct PinFrontier {
 pub(crate) enum FrontierPart {
     Ahead,
     Lacking,
-    /// Held vertices whose links a pin with shared holds has followed, and that aren't marked as whole yet.
+    /// Held DAG nodes whose links a pin with shared holds has followed, and that aren't marked as having their whole
+    /// subgraph held yet.
     Visited,
 }
 
@@ -174,7 +176,7 @@ impl GradualPin {
         }
     }
 
-    /// The root with the spelling of its CID.
+    /// The root with its CID version.
     #[must_use]
     pub const fn spelled_root(&self) -> PinRoot {
         PinRoot { vertex: self.root, version: self.terms.version }
@@ -218,10 +220,10 @@ impl GradualPin {
         decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, PinAttributes)| Self { terms, ..pin })
     }
 
-    /// The number of known vertices that the pin does not hold yet, or has yet to give back.
+    /// The number of known DAG nodes that the pin does not hold yet, or has yet to release.
     #[must_use]
     pub const fn wanted(&self) -> u64 {
-        // The frontier of a complete pin belongs to its conversion.
+        // A complete pin uses its frontier only for the conversion to shared holds.
         if matches!(self.phase, PinPhase::Complete) { 0 } else { self.frontier.wanted() }
     }
 
@@ -231,37 +233,38 @@ impl GradualPin {
         self.phase == PinPhase::Complete && self.holding == HoldMode::Unmeasured && !self.is_mfs_pin()
     }
 
-    /// Whether the pin stays while blocks are missing. Otherwise the pin goes when its request fails.
+    /// Whether the pin stays while blocks are missing. Otherwise the pin is removed when its request fails.
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
-        // `OpenPin` records no terms, and its pins wait.
+        // `OpenPin` records no attributes, and its pins wait for missing blocks.
         self.terms.waits
             || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
 
-    /// Whether the last step stopped at the owner's quota. There may be [room](crate::CatalogReader::exceeds_quota) by now.
+    /// Whether the last step stopped at the owner's quota. There may be [free
+    /// space](crate::CatalogReader::exceeds_quota) by now.
     #[must_use]
     pub const fn is_over_quota(&self) -> bool {
         self.stopped_at.is_some()
     }
 
-    /// Whether the pin belongs to the [mutable folders](MFS_PIN). Nobody asks for the size of such a pin.
+    /// Whether the pin belongs to [MFS](MFS_PIN). The size of such a pin is never needed.
     #[must_use]
     pub fn is_mfs_pin(&self) -> bool {
         self.name.as_str() == MFS_PIN
     }
 
-    /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root pass over such a pin.
+    /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root skip such a pin.
     #[must_use]
     pub fn is_internal(&self) -> bool {
         self.is_mfs_pin() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)
     }
 
-    /// Whether the pin is complete, and shares its graph with other pins only after steps of
+    /// Whether the pin is complete, and shares its DAG with other pins only after steps of
     /// [`ConvertPin`](crate::RequestCommand::ConvertPin).
     #[must_use]
     pub fn needs_converting(&self) -> bool {
-        // A single vertex has no subgraph to share.
+        // A single DAG node has no subgraph to share.
         self.phase == PinPhase::Complete
             && self.vertices > 1
             && matches!(self.holding, HoldMode::Private | HoldMode::Converting)
@@ -289,7 +292,8 @@ impl PinFrontier {
         }
     }
 
-    /// Returns the part for a step, and begins a new round over the lacking vertices if one is due.
+    /// Returns the frontier part that the step examines, and begins a new round over the lacking DAG nodes if one is
+    /// due.
     pub(crate) const fn begin_step(&mut self) -> FrontierPart {
         if self.ahead == 0 && self.is_round_over() {
             self.missed = 0;
@@ -297,7 +301,7 @@ impl PinFrontier {
         self.next_part()
     }
 
-    /// The part for the next step.
+    /// The frontier part that the next step examines.
     pub(crate) const fn next_part(&self) -> FrontierPart {
         if self.ahead > 0 { FrontierPart::Ahead } else { FrontierPart::Lacking }
     }
@@ -310,7 +314,7 @@ impl PinFrontier {
         }
     }
 
-    /// A step examined `dag_node`.
+    /// Records that a step has examined `dag_node`.
     pub(crate) const fn pass(&mut self, part: FrontierPart, dag_node: DagNodeId) {
         match part {
             FrontierPart::Ahead => self.after_ahead = Some(dag_node),
@@ -327,17 +331,17 @@ impl PinFrontier {
         }
     }
 
-    /// Whether the last steps examined all lacking vertices without success.
+    /// Whether the last steps examined all lacking DAG nodes without success.
     pub(crate) const fn is_round_over(&self) -> bool {
         self.lacking <= self.missed
     }
 }
 
-/// The record of a pin with [`PinAttributes`].
+/// The record version for a pin with [`PinAttributes`].
 const TERMS_VERSION: u8 = 2;
-/// The record of a pin with shared holds.
+/// The record version for a pin with shared holds.
 const SHARED_VERSION: u8 = 3;
-/// The record of a pin with [`ReplacementClaims`].
+/// The record version for a pin with [`ReplacementClaims`].
 const CLAIMS_VERSION: u8 = 4;
-/// The record of a pin with an owner, a time or an expiry.
+/// The record version for a pin with an owner, a time or an expiry.
 const AUTHOR_VERSION: u8 = 5;

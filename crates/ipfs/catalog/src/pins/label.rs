@@ -55,5 +55,5 @@ impl fmt::Display for Label {
     }
 }
 
-/// The most bytes of a label.
+/// The maximum number of bytes of a label.
 pub const LABEL_BYTES_MAX: usize = 255;

@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
 
-/// A few labelled texts.
+/// A pin's metadata: a small map of text keys to text values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "BTreeMap<Label, Label>", try_from = "BTreeMap<Label, Label>")]
 pub struct Notes(BTreeMap<Label, Label>);
@@ -51,7 +51,7 @@ impl Notes {
         self.pin_in_word(2)
     }
 
-    /// The pin from which this pin has inherited its claim on `old`.
+    /// The pin from which this pin has inherited the right to replace `old`.
     pub(crate) fn first_claimant(&self, old: PinId) -> Option<PinId> {
         self.pin_in_word(3).filter(|_| self.replaced_pin() == Some(old))
     }
@@ -103,12 +103,12 @@ pub fn parse_id(text: &str) -> Option<PinId> {
     Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
 }
 
-/// The key of the note about an order. Its words are the time in milliseconds, the CID, and the id of a replaced pin if any.
-/// If the order only carries on the replacement of another pin, the id of that pin follows.
+/// The key of the note that describes a pin request. Its value lists the time in milliseconds, the CID, and the id of a
+/// replaced pin if any. If the request only continues a replacement that another pin began, the id of that pin follows.
 pub const PIN_REQUEST_NOTE: &str = "blockraft.order";
 
-/// The most notes of a pin, apart from the [`PIN_REQUEST_NOTE`].
+/// The maximum number of notes of a pin, apart from the [`PIN_REQUEST_NOTE`].
 pub const NOTES_MAX: usize = 8;
 
-/// The most bytes of these notes.
+/// The maximum number of bytes of these notes.
 pub const NOTES_BYTES_MAX: usize = 1_024;

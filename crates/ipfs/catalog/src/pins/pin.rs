@@ -11,19 +11,19 @@ pub enum PinMode {
     Recursive,
 }
 
-/// The limits for the graph below a recursive pin.
+/// The limits for the DAG below a recursive pin.
 ///
 /// All replicas must have the same limits from the first entry on, since the result of commands depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PinLimits {
-    /// The most vertices, including the root.
+    /// The maximum number of DAG nodes, including the root.
     pub dag_nodes_max: usize,
-    /// The most links of all vertices together.
+    /// The maximum number of links of all DAG nodes together.
     pub links_max: usize,
 }
 
 impl PinLimits {
-    /// The limits of all releases: 65,536 vertices with 1,048,576 links.
+    /// The limits that all releases use: 65,536 DAG nodes with 1,048,576 links.
     pub const FORMAT: Self = Self { dag_nodes_max: 1 << 16, links_max: 1 << 20 };
 }
 
@@ -32,13 +32,13 @@ impl PinLimits {
 /// All replicas must have the same limits from the first entry on, since the result of commands depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepLimits {
-    /// The most vertices that a step examines.
+    /// The maximum number of DAG nodes that a step examines.
     pub dag_nodes_max: usize,
-    /// A step examines no further vertex after this number of links.
+    /// A step examines no further DAG node after this number of links.
     pub links_max: usize,
 }
 
 impl StepLimits {
-    /// The limits of all releases: 1,024 vertices, and 10,000 links before the last vertex.
+    /// The limits that all releases use: 1,024 DAG nodes, and 10,000 links before the last DAG node.
     pub const FORMAT: Self = Self { dag_nodes_max: 1_024, links_max: 10_000 };
 }

@@ -4,20 +4,20 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::pins::pin_id::PinId;
 
-/// The gradual pins that were opened, got a step further or began their release since an earlier look.
+/// The gradual pins that were opened, advanced or began their release since an earlier poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChangedPins {
     /// The pins; `None` if there were [too many](CHANGES_MAX) changes, or a snapshot replaced the state.
     pub pins: Option<BTreeSet<PinId>>,
-    /// The place of this look, for the next one.
+    /// The cursor to pass to the next poll.
     pub seen: u64,
 }
 
-/// The last changes, in the order of the log.
+/// The most recent changes, in log order.
 #[derive(Debug, Default)]
 pub(crate) struct PinChanges {
     last: VecDeque<PinId>,
-    /// All changes since the start.
+    /// The number of changes since the start.
     count: u64,
 }
 
@@ -28,13 +28,13 @@ impl PinChanges {
         self.count += pins.len() as u64;
     }
 
-    /// Any pin may have changed.
+    /// Discards the history, so that readers must assume that any pin may have changed.
     pub(crate) fn forget(&mut self) {
         self.last.clear();
         self.count += 1;
     }
 
-    /// The changes behind `seen`; none without an earlier look.
+    /// The changes after `seen`; none on the first poll.
     pub(crate) fn since(&self, seen: Option<u64>) -> ChangedPins {
         let new = seen.map_or(0, |seen| self.count.saturating_sub(seen));
         let new = usize::try_from(new).unwrap_or(usize::MAX);

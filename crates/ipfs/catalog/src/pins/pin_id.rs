@@ -1,4 +1,4 @@
-//! The identifiers of gradual pins, and places in their order.
+//! The ids of gradual pins, and cursors into the pin listing.
 
 use core::fmt;
 
@@ -18,8 +18,9 @@ pub struct PinId {
 }
 
 impl PinId {
-    /// The moment of a pin from the time `milliseconds`, in nanoseconds since 1970. The id gives the last digits, so that
-    /// pins are seldom equal. Pins without a time begin in 1970, with a millisecond per log entry.
+    /// A pin's timestamp in nanoseconds since 1970, derived from its time in `milliseconds`. The id supplies the last
+    /// digits, so that two pins seldom have the same timestamp. Pins without a time begin in 1970, with a millisecond
+    /// per log entry.
     #[must_use]
     pub fn moment(self, milliseconds: Option<u64>) -> u64 {
         let entry = self.opened.0;
@@ -29,7 +30,7 @@ impl PinId {
     }
 }
 
-/// A place in the listing of all pins.
+/// A position in the listing of all pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinCursor {
     /// After this gradual pin.

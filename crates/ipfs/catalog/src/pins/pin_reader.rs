@@ -37,7 +37,7 @@ pub enum ListedPin {
     Immediate {
         /// The root.
         root: DagNodeId,
-        /// The extent.
+        /// Whether the pin is direct or recursive.
         mode: PinMode,
     },
 }
@@ -54,7 +54,7 @@ impl ListedPin {
 /// A gradual pin that holds a block, and the codec under which the pin met the block.
 pub type PinHold = (PinId, Codec);
 
-/// Part of a listing with its place: `next` is the `after` for the next page, and `None` at the end.
+/// A page of a listing: `next` is the `after` for the next page, and `None` at the end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinPage<I, A> {
     /// The items.
@@ -84,7 +84,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: pin_in(view.as_ref(), keys, id)? })
     }
 
-    /// A gradual pin without an owner with this root, mode and name in any spelling, unless it is being released.
+    /// An ownerless gradual pin with this root (in any CID version), mode and name, unless it is being released.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -93,8 +93,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
     }
 
-    /// The gradual pins without an owner with this root, mode and name: one per spelling, and one without a recorded
-    /// spelling, at most.
+    /// The ownerless gradual pins with this root, mode and name: at most one per CID version, and one without a
+    /// recorded version.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -147,7 +147,7 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
-    /// released. The [bond](Self::block_refs) of the block names its immediate pins.
+    /// released. The [`BlockRefs` record](Self::block_refs) of the block names its immediate pins.
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
@@ -162,7 +162,7 @@ impl<T: Table> CatalogReader<T> {
         self.pins_below(|keys| keys.roots_of(root), after, limit)
     }
 
-    /// As [`pins_of_root`](Self::pins_of_root), for one owner and one codec. The pins of others cost nothing.
+    /// As [`pins_of_root`](Self::pins_of_root), for one owner and one codec. Other owners' pins don't add to the cost.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -201,7 +201,7 @@ impl<T: Table> CatalogReader<T> {
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The cost grows with the held ancestors of the block, at
     /// most. [`BlockRefs::holders`] counts the immediate pins too.
     ///
-    /// [`BlockRefs::holders`]: crate::Bond::holders
+    /// [`BlockRefs::holders`]: crate::BlockRefs::holders
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -217,9 +217,9 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
     }
 
-    /// Lists the missing parts that keep a gradual pin from its completion, in the order of the vertices.
+    /// Lists the missing parts that keep a gradual pin from completing, in the order of the DAG nodes.
     ///
-    /// The call reads `limit` vertices that were lacking when a step examined them, clamped to 1 to
+    /// The call reads `limit` DAG nodes that were lacking when a step examined them, clamped to 1 to
     /// [`LIST_LIMIT_MAX`], and omits those whose missing part has arrived.
     ///
     /// # Errors
@@ -247,8 +247,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: PinPage { items, next } })
     }
 
-    /// The missing parts of the lacking vertices that the next step of a gradual pin examines. Empty while the next step
-    /// examines other vertices.
+    /// The missing parts of the lacking DAG nodes that the next step of a gradual pin examines. Empty while the next
+    /// step examines other DAG nodes.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -301,7 +301,8 @@ pub(crate) fn pins_in(
     Ok(PinPage { items, next })
 }
 
-/// A page of the pins that hold a block. If the page has all pins, the number is their part of the bond's holders.
+/// A page of the pins that hold a block. If the page has all pins, the returned number is how much they contribute to
+/// `BlockRefs::holders`.
 pub(crate) fn holders_in(
     view: &dyn View,
     keys: KeySpace,
@@ -330,7 +331,7 @@ pub(crate) fn holders_in(
     Ok((PinPage { items, next }, counted))
 }
 
-/// The vertices without a block or without links. This runs between a pin's steps, so it must not decode any links.
+/// The DAG nodes without a block or without links. This runs between a pin's steps, so it must not decode any links.
 fn missing_of(
     view: &dyn View,
     keys: KeySpace,
@@ -355,7 +356,7 @@ fn missing_of(
     Ok(missing)
 }
 
-/// The immediate pins among `limit` bonds.
+/// The immediate pins among `limit` `BlockRefs` records.
 fn immediate_in(
     view: &dyn View,
     keys: KeySpace,

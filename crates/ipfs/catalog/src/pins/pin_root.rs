@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::dag::node_id::DagNodeId;
 
-/// A vertex, and the spelling of its CID.
+/// The root of a pin: a DAG node, and the version of its CID.
 ///
-/// Only dag-pb under sha2-256 has two spellings, CIDv0 and CIDv1. A root without a version stands for both.
+/// Only dag-pb under sha2-256 can be written both as CIDv0 and as CIDv1. A root without a version stands for both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinRoot {
     pub(crate) vertex: DagNodeId,
@@ -17,7 +17,7 @@ pub struct PinRoot {
 }
 
 impl PinRoot {
-    /// The root as `cid` spells it; `None` for an identity CID.
+    /// The root for `cid`, with its CID version; `None` for an identity CID.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {
         let dag_node = DagNodeId::of(cid)?;
@@ -40,7 +40,7 @@ impl PinRoot {
         IdentityPlaceholder::marks(self.vertex.codec)
     }
 
-    /// The root in any spelling.
+    /// A root that matches any CID version.
     #[must_use]
     pub const fn any(dag_node: DagNodeId) -> Self {
         Self { vertex: dag_node, version: None }
@@ -52,15 +52,15 @@ impl PinRoot {
         self.vertex
     }
 
-    /// The CID as it was given. Without a recorded version, a CIDv0 where possible. For a stand-in, the CID of
-    /// the stored block.
+    /// The CID as it was given. Without a recorded version, a CIDv0 where possible. For an identity placeholder, the
+    /// CID of the stored block.
     #[must_use]
     pub fn cid(&self) -> Cid {
         let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
         short.unwrap_or_else(|| Cid::v1(IdentityPlaceholder::unmarked(self.vertex.codec), self.vertex.multihash))
     }
 
-    /// Whether the two roots have a spelling in common.
+    /// Whether the two roots can stand for the same CID.
     #[must_use]
     pub fn matches(&self, other: &Self) -> bool {
         self.vertex == other.vertex && self.version.zip(other.version).is_none_or(|(own, other)| own == other)

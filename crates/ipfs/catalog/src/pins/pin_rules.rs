@@ -1,4 +1,4 @@
-//! The rules of requests about pins, decided while entries are applied.
+//! The rules for adding and removing pins, evaluated while entries are applied.
 
 use blockraft_types::Position;
 
@@ -16,7 +16,7 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::storage::consistent_view::RowError;
 
-/// The pins of both kinds.
+/// Applies the pin rules to both gradual and immediate pins.
 pub(crate) struct PinRules<'run, 'view> {
     pub(crate) dag: &'run mut DagRun<'view>,
     pub(crate) gradual: &'run mut GradualRun,
@@ -90,7 +90,7 @@ impl PinRules<'_, '_> {
 
     /// The existing pin that serves a request.
     pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, RowError> {
-        // A removal under either spelling takes a pin without a recorded spelling. So that pin can't stand in for the
+        // A pin without a recorded CID version is removed by an unpin under either version, so it can't replace the
         // requested pin.
         let serves =
             |pin: &GradualPin| pin.spelled_root() == request.root || (request.waits && pin.terms.version.is_none());
@@ -126,7 +126,7 @@ impl PinRules<'_, '_> {
         match pin.phase {
             PinPhase::Complete => Ok(DagOutcome::PinComplete),
             PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
-                // The failed request must not take the direct pin later.
+                // The failed request must not remove the direct pin later.
                 pin.terms.replaces_direct = None;
                 self.gradual.set_pin(self.dag, id, &pin)?;
                 Ok(DagOutcome::PinIncomplete)
@@ -202,13 +202,14 @@ impl PinRules<'_, '_> {
         self.keeps_dag(root, self.gradual.asked_expiry(), |_, _| false)
     }
 
-    /// Likewise for the new target of a reference. Any expiry does if the reference keeps its targets itself.
+    /// Whether the new target of a reference is pinned recursively. Any expiry is enough if the reference retains its
+    /// targets itself.
     pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, RowError> {
         let is_kept = self.gradual.store.retention(self.dag.view(), reference.as_str())?.is_some();
         self.keeps_dag(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
     }
 
-    /// Whether a root has a complete recursive pin, apart from the pins that are about to go.
+    /// Whether a root has a complete recursive pin, apart from the pins that are about to be removed.
     fn keeps_dag(
         &self,
         root: PinRoot,
@@ -253,14 +254,14 @@ impl PinRules<'_, '_> {
         let SelectedPin::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
         self.gradual.release(self.dag, &id)?;
         if mode == PinMode::Direct {
-            // One small step ends the release.
+            // One small step completes the release.
             self.gradual.advance(self.dag, &id)?;
         }
         Ok(())
     }
 }
 
-/// The pins that a removal of all names takes. The two differ only for an author without an owner.
+/// Whose pins are affected when all names are removed. The variants differ only for an author without an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OwnerFilter {
     Own,

@@ -15,7 +15,7 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
 
-/// Records under construction, with their totals.
+/// Pending changes to the records, with their totals.
 pub(crate) struct PinStore {
     pub(crate) keys: KeySpace,
     pub(crate) records: RecordOverlay,
@@ -84,13 +84,13 @@ impl PinStore {
         Ok(())
     }
 
-    /// Puts a vertex on the frontier that isn't there yet.
+    /// Adds a DAG node to the frontier. It must not be there yet.
     pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
         *frontier.count_mut(part) += 1;
         self.add(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node), encode(&()));
     }
 
-    /// Takes a vertex from the frontier.
+    /// Removes a DAG node from the frontier.
     pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
         self.underflows.take(frontier.count_mut(part), 1);
         self.take(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node));
@@ -106,7 +106,8 @@ impl PinStore {
         self.has(view, &self.keys.frontier(id, part, dag_node))
     }
 
-    /// The next vertices of a part of the frontier: from the last examined vertex to the end, and from the front again.
+    /// The next DAG nodes of a part of the frontier: starting after the last examined one, and wrapping around at the
+    /// end.
     pub(crate) fn next(
         &self,
         view: &dyn View,
@@ -138,7 +139,7 @@ impl PinStore {
         pairs.iter().map(dag_node).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
 
-    /// Whether the pin has a private hold on a vertex.
+    /// Whether the pin has a private hold on a DAG node.
     pub(crate) fn holds(&self, view: &dyn View, id: &PinId, dag_node: &DagNodeId) -> Result<bool, RowError> {
         self.has(view, &self.keys.hold(dag_node, id))
     }
@@ -159,7 +160,8 @@ impl PinStore {
         dag_node: &DagNodeId,
     ) -> Result<Option<u64>, RowError> {
         self.take(RecordKind::Holds, self.keys.hold(dag_node, id));
-        // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only vertices with known links.
+        // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only DAG nodes with
+        // known links.
         for codec in dag.block_refs(&dag_node.multihash)?.linked.into_iter().chain([Codec::RAW]) {
             if self.holds(dag.view(), id, &DagNodeId { codec, ..*dag_node })? {
                 return Ok(None);

@@ -1,4 +1,4 @@
-//! The one place that writes the record of a pin, so that usage follows each change.
+//! The only code that writes a pin's record, so that every change updates the owner's usage.
 
 use blockraft_table::table::View;
 
@@ -16,7 +16,7 @@ impl GradualRun {
         self.write_pin(dag.view(), *id, before.as_ref(), Some(pin))
     }
 
-    /// Adds, replaces or removes the record of a pin. `before` is the record in force.
+    /// Adds, replaces or removes the record of a pin. `before` is the current record.
     pub(crate) fn write_pin(
         &mut self,
         view: &dyn View,

@@ -72,7 +72,7 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// The gradual pins whose roots are behind `after` and not behind `last`, among about `limit` pins.
+/// The gradual pins whose roots sort after `after` and not after `last`, among about `limit` pins.
 fn gradual_pins(
     view: &dyn View,
     keys: KeySpace,

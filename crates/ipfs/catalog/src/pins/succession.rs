@@ -1,4 +1,4 @@
-//! The rules of replacements: a pin goes once its successor is complete, unless the pin was requested again.
+//! The rules for replacing pins: a pin is released once its successor is complete, unless the pin was requested again.
 
 use blockraft_table::table::Table;
 
@@ -13,10 +13,10 @@ use crate::reader::CatalogReader;
 use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
-    /// The pins that go when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
+    /// The pins that are released when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
     ///
     /// The list ends before `new`, before a pin that was requested again after its replacement, and where an owner's
-    /// pin names a foreign pin.
+    /// pin names another owner's pin.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -26,7 +26,7 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl GradualRun {
-    /// Records that the request at `command_id`, with these notes, has found the pin `id`. The longer life counts.
+    /// Records that the request at `command_id`, with these notes, has found the pin `id`. The later expiry applies.
     pub(crate) fn note_request(
         &mut self,
         dag: &DagRun<'_>,
@@ -96,7 +96,8 @@ fn chain(
     Ok(chain)
 }
 
-/// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim keeps its age.
+/// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim counts as being as
+/// old as the original one.
 fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: ReplacementClaims) -> bool {
     let first = record.and_then(|pin| pin.notes.first_claimant(old));
     claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))
@@ -108,5 +109,6 @@ fn is_replaceable(pin: &GradualPin) -> bool {
     pin.phase != PinPhase::Releasing && !is_plain && !pin.is_internal()
 }
 
-/// The most unfinished replacements in a row that go with the last one. The number belongs to the format.
+/// The longest chain of unfinished replacements that is released together with the last one. The number is part of the
+/// format.
 const CHAIN_MAX: usize = 10_000;

@@ -35,7 +35,8 @@ pub(crate) struct TotalsRecord {
 }
 
 impl TotalsRecord {
-    /// The bytes are part of the digest that members compare, so each state keeps the version that it always had.
+    /// Encodes the record. The bytes are part of the digest that members compare, so each state keeps the version that
+    /// it always had.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let RecordCounts { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
@@ -121,9 +122,9 @@ impl RecordCounts {
     }
 }
 
-/// A record of a catalog that had a [`CollectOlder`](crate::DagCommand::CollectOlder).
+/// The record version for a catalog that had a [`CollectOlder`](crate::DagCommand::CollectOlder).
 const COLLECTS_VERSION: u8 = 2;
-/// A record of a catalog that had a request command.
+/// The record version for a catalog that had a request command.
 const REQUESTS_VERSION: u8 = 3;
-/// A record of a catalog with shared holds.
+/// The record version for a catalog with shared holds.
 const SHARES_VERSION: u8 = 4;

@@ -54,7 +54,7 @@ impl PinRules<'_, '_> {
         for (id, pin) in &pins {
             self.rewrite(*id, pin, &pin.updated(command_id, update))?;
         }
-        // The price of a pin depends on the receiver's other pins, so only the write itself tells it.
+        // The cost of a pin depends on the new owner's other pins, so it is known only after the write.
         if let Some((new_owner, before)) = receiver
             && self.gradual.owner_record(self.dag.view(), new_owner)?.is_some_and(|after| outgrows(&before, &after))
         {
@@ -66,7 +66,7 @@ impl PinRules<'_, '_> {
         Ok(DagOutcome::Done)
     }
 
-    /// If `old` is an interim pin for `new`, gives `new` the longer life of the two.
+    /// If `old` is an interim pin for `new`, gives `new` the later of the two expiries.
     pub(crate) fn inherit_from_interim(&mut self, old: &PinId, new: &PinId) -> Result<(), RowError> {
         if self.gradual.knows_hosting()
             && let Some(interim) = self.gradual.pin(self.dag, old)?.filter(|pin| pin.interim_for() == Some(*new))
@@ -105,7 +105,7 @@ impl GradualPin {
             pin.notes = pin.notes.with_meta(meta);
         }
         if let Some(owner) = update.new_owner.as_ref().filter(|owner| **owner != self.owner) {
-            // The former owner's request must not take a direct pin of the new owner.
+            // The former owner's request must not remove a direct pin of the new owner.
             pin.owner = owner.clone();
             pin.stopped_at = None;
             pin.terms.replaces_direct = None;

@@ -1,4 +1,4 @@
-//! Small records inside of references.
+//! Small records stored inside references.
 //!
 //! The CID of such a reference is an identity CID, which carries the record itself. So every replica knows the record
 //! from the catalog alone, and the log needs no further command.

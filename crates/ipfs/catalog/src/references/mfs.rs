@@ -1,10 +1,11 @@
-//! The root of the mutable folders: a reference, and the pin that goes with the reference.
+//! The MFS root: a reference, and the pin that protects its target.
 //!
-//! Once the log has request commands, three rules keep the content from collection, whichever command asks:
+//! Once the log has request commands, three rules protect the content from garbage collection, whichever command is
+//! applied:
 //!
 //! 1. The reference moves only to a root with a complete pin named [`MFS_PIN`].
 //! 2. That pin isn't released while the reference names its root.
-//! 3. The release begins with the command that moves the reference on.
+//! 3. The release begins with the command that moves the reference to another root.
 //!
 //! So a node may release any pin of that name at any time, such as the pin of a change that a crash left behind.
 
@@ -15,7 +16,7 @@ use crate::pins::label::Label;
 use crate::references::reference::{ReferenceChange, ReferenceTarget};
 use crate::references::reserved::Reserved;
 
-/// A new root for the mutable folders, with the links that its pin needs.
+/// A new MFS root, with the links that its pin needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MfsCommit {
@@ -38,7 +39,7 @@ impl MfsCommit {
         Self { expected, root, links }
     }
 
-    /// The compare-and-swap alone.
+    /// The compare-and-swap on the MFS reference that this commit makes.
     #[must_use]
     pub fn change(&self) -> ReferenceChange {
         let expected = self.expected.clone();
@@ -47,11 +48,11 @@ impl MfsCommit {
     }
 }
 
-/// The reference that names the root of the mutable folders.
+/// The reference that points to the MFS root.
 pub const MFS_REFERENCE: &str = Reserved::MfsRoot.prefix();
 
-/// The name of the pins of the mutable folders. Listings and removals by root pass over these pins. No command line can
-/// hold the first byte, so no pin of a user has the name.
+/// The name of MFS pins. Listings and removals by root skip these pins. A command line can't contain the name's first
+/// byte (NUL), so no user's pin has this name.
 pub const MFS_PIN: &str = "\0blockraft/files";
 
 impl Label {

@@ -1,4 +1,4 @@
-//! What a node reads to prepare a commit of the mutable folders.
+//! The reads with which a node prepares an MFS commit.
 
 use blockraft_table::table::Table;
 
@@ -8,7 +8,7 @@ use crate::sharing::view::SharesView;
 use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether recursive pins share a hold on a vertex and on all vertices below, so that a new pin stops there.
+    /// Whether recursive pins share a hold on a DAG node and on all DAG nodes below, so that a new pin stops there.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

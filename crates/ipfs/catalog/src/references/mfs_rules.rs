@@ -1,4 +1,4 @@
-//! Applies a commit of the mutable folders: links, the new pin, the compare-and-swap and the release, in one command.
+//! Applies an MFS commit: links, the new pin, the compare-and-swap and the release, in one command.
 
 use blockraft_types::Position;
 
@@ -25,7 +25,7 @@ impl PinRules<'_, '_> {
     ) -> Result<DagOutcome, RowError> {
         let change = commit.change();
         let old = self.gradual.mfs_pin(self.dag, commit.expected.as_ref())?;
-        // A first try spares a lost race all further work.
+        // Try the move first, so that a commit that has lost a race does no further work.
         let mut outcome = self.gradual.move_reference(self.dag, position, change.clone())?;
         if outcome == DagOutcome::PinIncomplete {
             self.pin_mfs(position, new_id, commit)?;
@@ -71,5 +71,6 @@ impl PinRules<'_, '_> {
     }
 }
 
-/// The steps of a commit for the new pin, and as many for the release. The number belongs to the format.
+/// The maximum number of steps that a commit does for the new pin, and again for the release of the old one. The number
+/// is part of the format.
 const STEPS_MAX: usize = 3;

@@ -25,7 +25,7 @@ pub struct Reference {
 #[serde(into = "Vec<u8>", try_from = "Vec<u8>")]
 pub struct ReferenceTarget(pub Cid);
 
-/// A change of a reference, carried out only if the reference is as expected.
+/// A change of a reference, carried out only if the reference has the expected value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReferenceChange {
     /// The name of the reference.
@@ -81,5 +81,5 @@ impl TryFrom<Vec<u8>> for ReferenceTarget {
     }
 }
 
-/// The most previous CIDs of a reference.
+/// The maximum number of previous CIDs of a reference.
 pub const HISTORY_MAX: usize = 8;

@@ -40,7 +40,7 @@ kinds! {
     LastBackup = "backup", Kept;
     /// Exists while the last backup has left IPNS or peer keys out.
     BackupLacksKeys = "backup-lacks-keys", Kept;
-    /// What distinguishes this cluster's backups from those of an earlier cluster with the same id.
+    /// An id that distinguishes this cluster's backups from those of an earlier cluster with the same cluster id.
     Formation = "formation", Kept;
     /// The root of MFS.
     MfsRoot = "files", Kept;
@@ -48,7 +48,7 @@ kinds! {
     MfsQueue = "files-queue", Kept;
     /// The times at which a user's reference changed.
     ReferenceTimes = "ref-time/", Kept;
-    /// What an IPNS name is bound to.
+    /// The target of an IPNS name.
     IpnsName = "name/", Kept;
     /// The head of a cluster setting.
     Setting = "config/", Kept;
@@ -66,7 +66,7 @@ kinds! {
     FetchJob = "fetch/", Kept;
     /// Further details of a fetch job.
     FetchNote = "fetch-note/", Kept;
-    /// The member whose turn it is to rebuild its catalog.
+    /// The member that may currently rebuild its catalog.
     Rebuild = "rebuild", Kept;
     /// Marks a cluster as replaced in its bucket.
     Replaced = "replaced", Dropped;
@@ -85,11 +85,11 @@ kinds! {
 /// What a restore or a takeover does with a kind of reserved reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnRestore {
-    /// The new cluster has it.
+    /// The new cluster keeps the reference.
     Kept,
-    /// The new cluster has it only if the operator asks for the tokens.
+    /// The new cluster keeps the reference only if the operator asks for the tokens.
     KeptWithTokens,
-    /// It is valid only in the old cluster.
+    /// The reference is dropped, because it is valid only in the old cluster.
     Dropped,
 }
 

@@ -1,11 +1,12 @@
 //! The references that hold the cluster's settings.
 //!
-//! A value lies in the catalog itself, cut into records. Unlike a block, it can't be unpinned, collected, evicted to
-//! the bucket or read by its CID, and a replica has it as soon as the entry is applied. The value of a large denylist
-//! only names a file in the block store, which the server manages.
+//! A value is stored in the catalog itself, split into small records called parts. Unlike a block, it can't be
+//! unpinned, collected, evicted to the bucket or read by its CID, and a replica has it as soon as the entry is applied.
+//! The value of a large denylist only names a file in the block store, which the server manages.
 //!
-//! A writer claims a generation in the key's [`KeyRecord`], writes the parts, and then names them in the head. A later claim
-//! makes that last step fail. So nobody will ever name the unnamed parts of an earlier generation, and they may go.
+//! A writer claims a generation in the key's [`KeyRecord`], writes the parts, and then lists them in that record, the
+//! head. A later claim makes that last step fail. Unlisted parts of an earlier generation can therefore never be
+//! listed, and may be deleted.
 //!
 //! A value consists of a few runs of parts, each of one generation. A change keeps the runs that the new value begins with.
 
@@ -15,16 +16,16 @@ use serde::{Deserialize, Serialize};
 use crate::references::reference::ReferenceTarget;
 use crate::references::reserved::Reserved;
 
-/// The record of a key.
+/// The head record of a setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRecord {
     /// The latest generation: the index of the entry that had set the head before the claim.
     pub claimed: u64,
-    /// The runs, if the key has a value.
+    /// The runs of parts that make up the value, if the setting has one.
     pub value: Option<Vec<StoredChunk>>,
 }
 
-/// Where a run of a value lies.
+/// Identifies one run of a value's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredChunk {
     /// The generation of the writer.
@@ -34,7 +35,7 @@ pub struct StoredChunk {
 }
 
 impl StoredChunk {
-    /// The beginning of the names of the parts.
+    /// The name prefix of this run's parts.
     #[must_use]
     pub fn prefix(self, key: &str) -> String {
         format!("{PARTS}{key}/{:016x}/", self.generation)
@@ -54,7 +55,7 @@ impl StoredChunk {
     }
 }
 
-/// How many of the old runs stay for `value`, and the rest to write.
+/// How many of the old runs `value` can reuse, and the rest of `value` that must be written.
 ///
 /// Short runs are merged into the rest, so that lengths fall geometrically and a long run is seldom written again.
 #[must_use]
@@ -82,16 +83,16 @@ pub const VALUE_BYTES_MAX: usize = 64 << 20;
 /// The longest value of a setting other than a denylist, in bytes.
 pub const SHORT_VALUE_BYTES_MAX: usize = 4 << 20;
 
-/// So many fit into a head.
+/// The maximum number of runs that fit into a head record.
 pub const RUNS_MAX: usize = 8;
 
-/// With its length, a part fills a record.
+/// The size of a part, which together with its length fills a record.
 pub const PART_BYTES: usize = 125;
 
-/// The beginning of the names of parts.
+/// The name prefix of the references that hold parts.
 pub const PARTS: &str = Reserved::SettingPart.prefix();
 
-/// The beginning of the names of heads. The key follows.
+/// The name prefix of head records. The setting's key follows.
 pub const SETTINGS: &str = Reserved::Setting.prefix();
 
 /// The name of the pins of denylist files. It is hidden like [`MFS_PIN`](crate::MFS_PIN), so that no cleanup of

@@ -1,8 +1,8 @@
-//! Finds the shared pins that cover a vertex.
+//! Finds the shared pins that cover a DAG node.
 //!
-//! Most vertices have few ancestors, and a walk up the referrers is short. A block such as the empty file may lie below
-//! millions of pins: a walk down from the oldest pins then fills a page sooner. The two walks take turns with growing
-//! budgets, so a page costs a small multiple of the cheaper walk.
+//! Most DAG nodes have few ancestors, and a walk up the referrers is short. A block such as the empty file may be
+//! covered by millions of pins: a walk down from the oldest pins then fills a page sooner. The two walks alternate with
+//! growing budgets, so a page costs a small multiple of the cheaper walk.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
 use crate::storage::consistent_view::RowError;
 
-/// A request for the oldest pins that cover a held vertex.
+/// A request for the oldest pins that cover a held DAG node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CoveringPinQuery {
     pub(crate) dag_node: DagNodeId,
@@ -34,7 +34,7 @@ impl CoveringPinQuery {
         }
     }
 
-    /// `None` if the reads reach `reads_max`.
+    /// Finds the pins by walking up the referrers; `None` if the number of reads reaches `reads_max`.
     pub(crate) fn walk_up(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
         let mut pins = BTreeSet::new();
         let mut met = BTreeSet::new();
@@ -51,7 +51,7 @@ impl CoveringPinQuery {
         Ok(Some(pins.range(self.first..).take(self.limit).copied().collect()))
     }
 
-    /// `None` if the reads reach `reads_max`.
+    /// Finds the pins by walking down from the oldest pins; `None` if the number of reads reaches `reads_max`.
     pub(crate) fn walk_down(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
         let mut pins = Vec::new();
         let mut barren = BTreeSet::new();
@@ -76,8 +76,8 @@ impl CoveringPinQuery {
         Ok(Some(pins))
     }
 
-    /// Whether held vertices lead from `root` to the vertex. `barren` collects the vertices that don't. The answer is
-    /// void if the reads reach `reads_max`.
+    /// Whether held DAG nodes lead from `root` to the DAG node. `barren` collects the DAG nodes that don't. The result
+    /// is meaningless if the number of reads reaches `reads_max`.
     fn is_below(
         self,
         shares: &SharesView<'_>,
@@ -104,7 +104,7 @@ impl CoveringPinQuery {
     }
 }
 
-/// The reads of each walk's first turn.
+/// The read budget of each walk's first attempt.
 const FIRST_BUDGET: usize = 1_024;
 
 const PINS_PER_PAGE: usize = 64;

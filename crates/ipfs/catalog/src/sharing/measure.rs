@@ -1,8 +1,9 @@
 //! Measures a pin that has skipped subgraphs, so that each block counts once.
 //!
-//! The size follows from a similar pin, the *base*: the base's size, plus the vertices that only the new pin covers, minus
-//! those that only the base covers. A plain count of the whole graph runs in turns with that count, and ends first if the
-//! base is a poor choice. Both give the same size, so the choice isn't part of the replicated rules.
+//! The size is derived from a similar pin, the *base*: the base's size, plus the DAG nodes that only the new pin
+//! covers, minus those that only the base covers. A plain count of the whole DAG is interleaved with that computation,
+//! and finishes first if the base is a poor choice. Both give the same size, so the choice isn't part of the replicated
+//! rules.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,7 +22,8 @@ impl<T: Table> CatalogReader<T> {
     /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for
     /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `goes_on` returns false.
     ///
-    /// Beside a measured pin of a similar graph, the call reads about the difference, and otherwise the whole graph.
+    /// If a similar DAG has a measured pin, the call reads roughly the difference between the two. Otherwise it reads
+    /// the whole DAG.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -50,7 +52,8 @@ fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) ->
     Ok(None)
 }
 
-/// The measured pin that covers most of some shared vertices near `root`, the newest among equals.
+/// Chooses the base: the measured pin that covers the most of a sample of shared DAG nodes near `root`. The newest pin
+/// wins a tie.
 fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, RowError> {
     let mut votes = BTreeMap::<PinId, usize>::new();
     let mut ahead = VecDeque::from([root]);
@@ -75,7 +78,7 @@ fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin
     Ok(candidates.into_values().next_back())
 }
 
-/// Some pins that cover a vertex, found through the newest referrers.
+/// Some pins that cover a DAG node, found through the newest referrers.
 fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
     let mut pins = BTreeSet::new();
     let mut ahead = vec![dag_node];
@@ -95,11 +98,11 @@ fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTr
 pub(crate) enum MeasureProgress {
     GoesOn,
     Done(PinSize),
-    /// A vertex has more ancestors than the base has vertices.
+    /// A DAG node has more ancestors than the base has DAG nodes.
     TooCostly,
 }
 
-/// Counts the difference between a graph and a base.
+/// Counts the difference between a DAG and a base.
 pub(crate) struct DagDifference {
     base: PinSize,
     added: DagNodeCounter,
@@ -121,7 +124,7 @@ impl DagDifference {
                     (Some(dag_nodes), Some(blocks), Some(bytes)) => {
                         MeasureProgress::Done(PinSize::new(dag_nodes, blocks, bytes))
                     }
-                    // The size of the base is wrong, so only the plain count will do.
+                    // The base's size is wrong, so only the plain count can be used.
                     _ => MeasureProgress::TooCostly,
                 }
             }
@@ -131,11 +134,11 @@ impl DagDifference {
     }
 }
 
-/// Counts the vertices below a whole root that another graph lacks.
+/// Counts the DAG nodes below a fully held root that aren't part of another DAG.
 struct DagNodeCounter {
     other: Option<DagMembership>,
     ahead: Vec<DagNodeId>,
-    /// The counted vertices with several referrers. No other vertex can be met twice.
+    /// The counted DAG nodes with several referrers. No other DAG node can be met twice.
     dag_nodes: BTreeSet<DagNodeId>,
     /// The counted blocks that may be held under several codecs.
     twins: BTreeSet<Multihash>,
@@ -191,12 +194,12 @@ impl DagNodeCounter {
     }
 }
 
-/// The vertices below a whole root, as far as searches up the referrers have found them.
+/// Tests which DAG nodes are below a fully held root by searching up their referrers, and caches the results.
 struct DagMembership {
     inside: BTreeSet<DagNodeId>,
     outside: BTreeSet<DagNodeId>,
     search_reads_max: usize,
-    /// Whether a search was cut short, which voids its answer.
+    /// Whether a search was cut short, which makes its result invalid.
     has_given_up: bool,
 }
 
@@ -240,13 +243,14 @@ impl DagMembership {
     }
 }
 
-/// The reads of a count before the other count has its turn.
+/// The number of reads that one count does before the other count runs.
 const READS_PER_ROUND: usize = 512;
 
-/// The search for a base ends after so many shared vertices, or reads.
+/// The search for a base stops at either limit: shared DAG nodes sampled, or records read.
 const SAMPLES_MAX: usize = 8;
 const SEARCH_READS_MAX: usize = 4_096;
 
-/// The reads for the pins above one shared vertex, and the older referrers that are followed from each ancestor.
+/// The limits per sampled DAG node: the reads to find the pins above it, and the older referrers that are followed from
+/// each ancestor.
 const SAMPLE_READS_MAX: usize = 64;
 const SAMPLE_FAR_MAX: usize = 2;

@@ -1,8 +1,9 @@
 //! Decides whether a public pin covers a block.
 //!
-//! A walk up the referrers ends at the first public pin, the *witness*. The vertices on the path and the links of the block
-//! remember the witness, so a reader that descends a graph causes no further walk. A pin keeps all its vertices until its
-//! release, and the witness is read again at each use, so the memory never makes a block public.
+//! A walk up the referrers ends at the first public pin, the *witness*. The witness is cached for the DAG nodes on the
+//! path and for the block's links, so a reader that descends a DAG causes no further walk. A pin keeps all its DAG
+//! nodes until its release, and the witness is read again at each use, so a stale cache entry never makes a block
+//! public.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ use crate::storage::consistent_view::{RowError, record_in, scan};
 use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
-/// The blocks under the public pins of one catalog, with a bounded memory of earlier searches.
+/// The blocks under the public pins of one catalog, with a bounded cache of earlier searches.
 #[derive(Debug)]
 pub struct PublicBlocks {
     needs_mark: bool,
@@ -34,7 +35,7 @@ struct PublicSearchCache {
     witnesses: BTreeMap<DagNodeId, PinId>,
     /// The previous generation of `witnesses`.
     older: BTreeMap<DagNodeId, PinId>,
-    /// Vertices without a public pin above, at the position `barren_at` only.
+    /// DAG nodes that no public pin covers. Valid only at the position `barren_at`.
     barren: BTreeSet<DagNodeId>,
     barren_at: Option<Position>,
 }
@@ -55,13 +56,13 @@ impl PublicBlocks {
         Self { needs_mark: true, memory: Mutex::default() }
     }
 
-    /// The blocks under all pins, except for the pins of the mutable folders and of owners that may not share.
+    /// The blocks under all pins, except for MFS pins and the pins of owners that may not share.
     #[must_use]
     pub fn pinned() -> Self {
         Self { needs_mark: false, memory: Mutex::default() }
     }
 
-    /// Whether a public pin covers the block now; `None` if about `reads_max` records don't tell.
+    /// Whether a public pin covers the block now; `None` if that is still unknown after about `reads_max` reads.
     ///
     /// All calls must read the same catalog.
     ///
@@ -77,7 +78,7 @@ impl PublicBlocks {
         let (position, keys) = catalog.moment(view.as_ref())?;
         let shares = SharesView::new(view.as_ref(), keys);
         let search = PublicPinSearch { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
-        // A block may have millions of referrers, and mostly one of the first few leads to a witness.
+        // A block may have millions of referrers, and usually one of the first few leads to a witness.
         let mut width = 8_usize;
         loop {
             let found = search.block(multihash, width)?;
@@ -90,7 +91,7 @@ impl PublicBlocks {
 }
 
 impl PublicPinSearch<'_> {
-    /// Reads `width` records of each list of holds or referrers. `None` if that doesn't tell.
+    /// Reads `width` records of each list of holds or referrers. `None` if that isn't enough to decide.
     fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
         let block_refs = self.shares.block_refs(multihash)?;
         let held = self.shares.held(*multihash, &block_refs)?;
@@ -115,7 +116,7 @@ impl PublicPinSearch<'_> {
         Ok((is_whole && holds.len() < width).then_some(has_immediate && !self.blocks.needs_mark))
     }
 
-    /// Goes depth first, and takes the newest referrers first.
+    /// Searches depth first, starting with the newest referrers.
     fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, RowError> {
         let mut ahead = vec![(Referrer::Parent(start), 0)];
         let mut path = Vec::new();
@@ -198,5 +199,5 @@ impl PublicSearchCache {
     }
 }
 
-/// The size of each part of the memory.
+/// The capacity of each part of the cache.
 const DAG_NODES_MAX: usize = 1 << 15;

@@ -1,4 +1,4 @@
-//! The record of a vertex that shared pins hold or want.
+//! The record of a DAG node that pins with shared holds hold, or have yet to hold.
 
 use blockraft_table::table::View;
 use serde::{Deserialize, Serialize};
@@ -10,35 +10,35 @@ use crate::storage::consistent_view::{RowError, records_of};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
 
-/// The state and the referrers of a vertex.
+/// The state and the referrers of a DAG node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SharedHold {
     pub(crate) state: ShareState,
-    /// The length of the block, once the vertex is held.
+    /// The length of the block, once the DAG node is held.
     pub(crate) length: u64,
-    /// The newest pin whose counts include the vertex.
+    /// The newest pin whose counts include the DAG node.
     pub(crate) counted_by: Option<PinId>,
     /// The newest referrers, the newest last.
     pub(crate) near: Vec<Referrer>,
-    /// The number of further referrers, each of which has a record.
+    /// The number of further referrers, each of which is stored in a record of its own.
     pub(crate) far: u64,
 }
 
-/// The order of the variants belongs to the format.
+/// How much of a DAG node and its subgraph is held. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ShareState {
-    /// No step has found both block and links yet.
+    /// No step has found both the block and its links yet.
     #[default]
     Wanted,
     /// Held, and without links.
     Leaf,
-    /// Held, while vertices below may be missing.
+    /// Held, but DAG nodes below it may be missing.
     Open,
-    /// Held together with all vertices below.
+    /// Held together with all DAG nodes below.
     Whole,
 }
 
-/// A reason to hold a vertex. The order of the variants belongs to the format.
+/// A held parent or a pin that keeps a DAG node held. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Referrer {
     Pin(PinId),
@@ -50,12 +50,12 @@ impl SharedHold {
         self.state != ShareState::Wanted
     }
 
-    /// Whether a pin has nothing to do below the vertex.
+    /// Whether the DAG node and everything below it are held, so that a pin needn't descend.
     pub(crate) const fn is_whole(&self) -> bool {
         matches!(self.state, ShareState::Leaf | ShareState::Whole)
     }
 
-    /// Whether the vertex is a referrer of other vertices.
+    /// Whether the DAG node is a referrer of other DAG nodes.
     pub(crate) const fn is_parent(&self) -> bool {
         matches!(self.state, ShareState::Open | ShareState::Whole)
     }
@@ -64,19 +64,19 @@ impl SharedHold {
         self.far.saturating_add(self.near.len() as u64)
     }
 
-    /// Adds a new referrer. The caller stores the share.
+    /// Adds a new referrer. The caller stores the updated record.
     pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: Referrer) {
         if self.near.len() >= NEAR_MAX {
             let oldest = self.near.remove(0);
             store.add(RecordKind::Referrers, oldest.key(store.keys, dag_node), encode(&()));
             self.far += 1;
         }
-        // A run keeps many shares in memory, and most have one referrer.
+        // Many shared holds are in memory while entries are applied, and most have one referrer.
         self.near.reserve_exact(1);
         self.near.push(referrer);
     }
 
-    /// Removes a referrer, and returns whether the share had that referrer. The caller stores the share.
+    /// Removes a referrer, and returns whether it was present. The caller stores the updated record.
     pub(crate) fn remove(
         &mut self,
         store: &mut PinStore,
@@ -99,13 +99,13 @@ impl SharedHold {
 }
 
 impl Referrer {
-    /// The key of a referrer that has no room in the share of `dag_node`.
+    /// The key of a referrer that doesn't fit into the `SharedHold` record of `dag_node`.
     pub(crate) fn key(&self, keys: KeySpace, dag_node: &DagNodeId) -> Vec<u8> {
         [keys.referrers_of(dag_node), encode(self)].concat()
     }
 }
 
-/// The stored share of each vertex.
+/// The stored `SharedHold` of each DAG node.
 pub(crate) fn shares_of(
     view: &dyn View,
     keys: KeySpace,
@@ -115,5 +115,6 @@ pub(crate) fn shares_of(
     records_of(view, dag_nodes, |dag_node| keys.share(dag_node), decode)
 }
 
-/// Referrers inside a share: enough for an old version of a graph, its successor, and one more.
+/// The number of referrers stored inside a `SharedHold`: enough for an old version of a DAG, its successor, and one
+/// more.
 const NEAR_MAX: usize = 3;

@@ -1,7 +1,8 @@
 //! One bounded step of a pin with shared holds: filling, release, or the conversion of private holds.
 //!
-//! A step goes depth first through the vertices that it discovers, and leaves the rest on the frontier. A filling pin
-//! lists the open vertices that it has visited. Once no vertex is wanted, the last steps mark these vertices as whole.
+//! A step goes depth first through the DAG nodes that it discovers, and leaves the rest on the frontier. A filling pin
+//! lists the open DAG nodes that it has visited. Once no DAG node is wanted, the last steps mark these DAG nodes as
+//! whole.
 
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
@@ -20,18 +21,18 @@ use crate::storage::consistent_view::{RowError, record_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::DecodeRecordError;
 
-/// A step under way.
+/// The state of a step in progress.
 pub(crate) struct SharingStep<'run, 'view> {
     store: &'run mut PinStore,
     shares: &'run mut RecordCache<DagNodeId, SharedHold>,
     dag: &'run mut DagRun<'view>,
     id: PinId,
     pin: &'run mut GradualPin,
-    /// The unused part of the limits.
+    /// The remainder of the step's limits.
     left: StepLimits,
-    /// Discovered vertices that wait for their turn, and aren't on the frontier.
+    /// Discovered DAG nodes that are yet to be examined, and aren't on the frontier.
     stack: IndexSet<DagNodeId, RandomState>,
-    /// The vertices whose records were [read ahead](Self::look_ahead).
+    /// The DAG nodes whose records were [read ahead](Self::look_ahead).
     foreseen: IndexSet<DagNodeId, RandomState>,
 }
 
@@ -56,9 +57,9 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(())
     }
 
-    /// Takes the step. The pin has no work left if its frontier is empty afterwards.
+    /// Runs the step. The pin has no work left if its frontier is empty afterwards.
     pub(crate) fn take(mut self) -> Result<(), RowError> {
-        // A conversion ends before a release begins, since the frontier can serve only one of the two.
+        // A conversion is finished before a release begins, since the frontier can serve only one of the two.
         if self.pin.holding == HoldMode::Converting {
             self.walk(Self::convert)?;
             self.drain_visited(Self::seal)?;
@@ -79,7 +80,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         }
     }
 
-    /// Examines vertices up to the limits. `examine` returns false for a vertex without block or links.
+    /// Examines DAG nodes up to the limits. `examine` returns false for a DAG node without block or links.
     fn walk(&mut self, examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, RowError>) -> Result<(), RowError> {
         let part = self.pin.frontier.begin_step();
         let mut due = self.next(part)?.into_iter();
@@ -120,7 +121,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(())
     }
 
-    /// Reads the records of the next vertices, and of those below them, with one batch per kind of record and level.
+    /// Reads the records of the next DAG nodes, and of those below them, with one batch per kind of record and level.
     /// This only fills caches, so it has no effect on the result of the step.
     fn look_ahead(&mut self, mut level: Vec<DagNodeId>) {
         let mut left = self.left.dag_nodes_max.min(AHEAD_MAX);
@@ -138,7 +139,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         self.shares.look_ahead(dag_nodes.to_vec(), |dag_nodes| shares_of(self.dag.view(), self.store.keys, dag_nodes));
     }
 
-    /// Takes visited vertices from the frontier, once no vertex is wanted.
+    /// Removes visited DAG nodes from the frontier, once none is left to hold.
     fn drain_visited(&mut self, each: impl Fn(&mut Self, &DagNodeId) -> Result<(), RowError>) -> Result<(), RowError> {
         if self.pin.frontier.wanted() == 0 {
             let visited = self.next(FrontierPart::Visited)?;
@@ -172,7 +173,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             if below.is_whole() {
                 self.count(link, &mut below)?;
             } else {
-                // Each vertex on the frontier of a filling pin has a share.
+                // Each DAG node on the frontier of a filling pin has a `SharedHold` record.
                 self.discover(
                     link,
                     if is_new { &[] } else { &[FrontierPart::Visited, FrontierPart::Ahead, FrontierPart::Lacking] },
@@ -183,7 +184,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Replaces a private hold of a complete pin. The counts of the pin stay.
+    /// Replaces a private hold of a complete pin with a shared one. The pin's counts don't change.
     fn convert(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
         let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
         let links = self.follow(dag_node)?.ok_or_else(contradiction)?;
@@ -203,7 +204,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Gives a vertex back, unless the vertex has a referrer: another pin may have come since the last step.
+    /// Releases a DAG node, unless it has a referrer: another pin may have referred to it since the last step.
     fn release(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
         let Some(share) = self.find(dag_node)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
         self.store.count_removed(RecordKind::Shares);
@@ -215,7 +216,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         }
         if share.is_held() {
             self.dag.drop_holder(dag_node.multihash)?;
-            // Only a sign of progress: a release also gives back vertices that other pins have counted.
+            // This count only indicates progress, because a release also frees DAG nodes that other pins have counted.
             self.pin.vertices = self.pin.vertices.saturating_sub(1);
             self.pin.blocks = self.pin.blocks.saturating_sub(1);
             self.pin.bytes = self.pin.bytes.saturating_sub(share.length);
@@ -223,7 +224,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Removes a referrer, if present. The pin that removes the last referrer gives the vertex back.
+    /// Removes a referrer, if present. The pin that removes the last referrer releases the DAG node.
     fn withdraw(&mut self, dag_node: &DagNodeId, referrer: Referrer) -> Result<(), RowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         if let Some(share) = &mut cached.value
@@ -237,8 +238,8 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(())
     }
 
-    /// Holds a vertex, and lists an open vertex as visited. Returns the referrer to add to the links, unless the vertex
-    /// was held before.
+    /// Holds a DAG node, and lists an open DAG node as visited. Returns the referrer to add to the links, unless the
+    /// DAG node was held before.
     fn hold(
         &mut self,
         dag_node: &DagNodeId,
@@ -256,8 +257,9 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(is_first.then_some(Referrer::Parent(*dag_node)))
     }
 
-    /// Adds a held vertex to the counts of the pin, and notices when the counts stop being exact: the pin skips the
-    /// vertices below, a newer pin has replaced the mark, or the pin may have counted the block under another codec.
+    /// Adds a held DAG node to the counts of the pin, and detects when the counts stop being exact: the pin skips the
+    /// DAG nodes below, a newer pin has overwritten `counted_by`, or the pin may have counted the block under another
+    /// codec.
     fn count(&mut self, dag_node: &DagNodeId, share: &mut SharedHold) -> Result<(), RowError> {
         let mark = Some(self.id);
         if share.counted_by == mark {
@@ -275,7 +277,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(())
     }
 
-    /// Puts a vertex on the stack, unless the vertex is there already or in one of `parts`.
+    /// Puts a DAG node on the stack, unless the DAG node is there already or in one of `parts`.
     fn discover(&mut self, dag_node: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
         for &part in parts {
             if self.pin.frontier.count(part) > 0 && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
@@ -286,7 +288,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok(())
     }
 
-    /// The links of a vertex, charged to the step; `None` if block or links are missing.
+    /// The links of a DAG node, charged to the step; `None` if block or links are missing.
     fn follow(&mut self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
         let LinkLookup::Known(links) = self.dag.link_lookup(dag_node, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
@@ -302,8 +304,8 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         self.shares.get(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))
     }
 
-    /// Moves the share of a vertex out of the cache, and tells whether the share is new. The caller must [save](Self::save)
-    /// the share before it looks up another.
+    /// Moves a DAG node's `SharedHold` out of the cache, and returns whether it is new. The caller must
+    /// [save](Self::save) it before looking up another.
     fn take_or_new(&mut self, dag_node: &DagNodeId) -> Result<(SharedHold, bool), RowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         let is_new = cached.value.is_none();
@@ -318,7 +320,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 }
 
-/// A step reads ahead for so many waiting vertices at a time, and for so many vertices in all, including those below. Higher
+/// The read-ahead limits of a step: the waiting DAG nodes per read, and the total including their descendants. Higher
 /// limits would read more records that only a later step needs.
 const WAITING_AHEAD_MAX: usize = 32;
 const AHEAD_MAX: usize = 96;

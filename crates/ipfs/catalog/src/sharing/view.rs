@@ -1,4 +1,4 @@
-//! Reads shares, referrers and links from one view of the table, and counts the cost.
+//! Reads shared holds, referrers and links from one view of the table, and counts the reads.
 
 use core::cell::Cell;
 
@@ -33,7 +33,7 @@ impl<'a> SharesView<'a> {
         self.reads.get()
     }
 
-    /// The share of a vertex; an empty share if none is recorded.
+    /// A DAG node's `SharedHold`; an empty one if none is stored.
     pub(crate) fn share(&self, dag_node: &DagNodeId) -> Result<SharedHold, RowError> {
         self.charge(1);
         Ok(record_in(self.view, &self.keys.share(dag_node))?.unwrap_or_default())
@@ -63,7 +63,7 @@ impl<'a> SharesView<'a> {
         Ok(links)
     }
 
-    /// The held vertices of a block with this bond.
+    /// The held DAG nodes of a block, given its `BlockRefs`.
     pub(crate) fn held(&self, multihash: Multihash, block_refs: &BlockRefs) -> Result<Vec<DagNodeId>, RowError> {
         let mut held = Vec::new();
         for &codec in [Codec::RAW].iter().chain(&block_refs.linked) {
@@ -73,7 +73,8 @@ impl<'a> SharesView<'a> {
         Ok(held)
     }
 
-    /// At most `far_max` referrers from outside the share, and then the referrers inside, the newest last.
+    /// At most `far_max` of the separately stored referrers, followed by those inside the `SharedHold`, the newest
+    /// last.
     pub(crate) fn referrers(&self, dag_node: &DagNodeId, far_max: usize) -> Result<Vec<Referrer>, RowError> {
         let SharedHold { near, far, .. } = self.share(dag_node)?;
         let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
@@ -87,7 +88,7 @@ impl<'a> SharesView<'a> {
         far.chain(near.into_iter().map(Ok)).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
 
-    /// All referrers of a vertex; `None` if the [reads](Self::reads) reach `reads_max`.
+    /// All referrers of a DAG node; `None` if the [reads](Self::reads) reach `reads_max`.
     pub(crate) fn all_referrers(
         &self,
         dag_node: &DagNodeId,
@@ -108,5 +109,5 @@ impl<'a> SharesView<'a> {
     }
 }
 
-/// Decoding so many links costs about as much as a look-up.
+/// Decoding this many links costs about as much as one lookup.
 const LINKS_PER_READ: usize = 32;

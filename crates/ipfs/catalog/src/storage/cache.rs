@@ -1,4 +1,5 @@
-//! Decoded records on top of a view of the table: a run reads each record once, and encodes each changed record once.
+//! Decoded records on top of a view of the table: while a run of entries is applied, each record is read once, and each
+//! changed record is encoded once.
 
 use core::cell::RefCell;
 use core::hash::Hash;
@@ -35,7 +36,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         Ok(Self::load(&mut self.0.borrow_mut(), key, read)?.value.clone())
     }
 
-    /// As [`get`](Self::get), for a change in place.
+    /// As [`get`](Self::get), but for changing the record in place.
     pub(crate) fn get_mut(
         &mut self,
         key: &K,
@@ -49,7 +50,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         self.0.borrow().get(key).map(|cached| cached.value.clone())
     }
 
-    /// Reads the unknown records among `keys` together and in key order, which costs less than one by one.
+    /// Reads the uncached records among `keys` together and in key order, which costs less than one by one.
     pub(crate) fn look_ahead(&mut self, mut keys: Vec<K>, read: impl FnOnce(&[K]) -> Result<Vec<Option<V>>, RowError>) {
         let records = self.0.get_mut();
         keys.retain(|key| !records.contains_key(key));
@@ -119,7 +120,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     }
 }
 
-/// Fewer records gain nothing from a shared lookup.
+/// With fewer records, a batched lookup gains nothing.
 const LOOKED_AHEAD_MIN: usize = 4;
 
 const SORTED_MIN: usize = 8_192;

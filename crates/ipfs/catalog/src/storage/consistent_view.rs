@@ -38,7 +38,7 @@ pub enum RowError {
         #[source]
         source: DecodeRecordError,
     },
-    /// The key of a row or a bond contains no valid multihash.
+    /// The key of a row or a `BlockRefs` record contains no valid multihash.
     #[error("a row's key is damaged")]
     Key {
         /// The reason.
@@ -86,7 +86,7 @@ pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<Stat
     Ok((record, group.in_slot(record.map_or(StorageSlot::First, |record| record.slot))))
 }
 
-/// At most `limit` rows with names after `after`.
+/// At most `limit` rows whose multihashes sort after `after`.
 pub(crate) fn rows_in(
     view: &dyn View,
     keys: KeySpace,
@@ -133,7 +133,7 @@ fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<B
     row.map_err(|source| RowError::Row { multihash: *multihash, source })
 }
 
-/// At most `limit` bonds of blocks after `after`, up to `last` if given.
+/// At most `limit` `BlockRefs` records of blocks after `after`, up to `last` if given.
 pub(crate) fn scan_block_refs<'a>(
     view: &dyn View,
     keys: KeySpace,
@@ -165,7 +165,7 @@ pub(crate) fn block_refs_in(
     block_refs.map_err(|source| RowError::BlockRefs { multihash: *multihash, source })
 }
 
-/// The recorded links of a vertex.
+/// The recorded links of a DAG node.
 pub(crate) fn links_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
     let record = view.get(&keys.links(dag_node)).map_err(|source| RowError::Table { source })?;
     let links = record.map(|record| DagLinks::decode(&record)).transpose();
@@ -184,7 +184,7 @@ pub(crate) fn block_refs_of(
     records_of(view, multihashes, |multihash| keys.block_refs(multihash), decode)
 }
 
-/// As [`links_in`], for each vertex.
+/// As [`links_in`], for each DAG node.
 pub(crate) fn links_of(
     view: &dyn View,
     keys: KeySpace,
@@ -209,7 +209,7 @@ pub(crate) fn records_of<N, R>(
     names.iter().zip(records).map(|(name, record)| record.map(|record| decode(name, &record)).transpose()).collect()
 }
 
-/// The links of a vertex, or the missing part.
+/// The links of a DAG node, or the missing part.
 pub(crate) fn link_lookup_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<LinkLookup, RowError> {
     if row_in(view, keys, &dag_node.multihash)?.is_none() {
         return Ok(LinkLookup::Lacks(MissingPart::Block));

@@ -18,7 +18,7 @@ pub struct CatalogFlusher<T: Table> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CatalogFlushError {
-    /// The table failed. The catalog stops: no entry is applied until the catalog is opened anew.
+    /// The table failed. The catalog stops: no entry is applied until the catalog is reopened.
     #[error("flushing the catalog up to entry {position}")]
     Failed {
         /// The last entry that the flush should have made durable.

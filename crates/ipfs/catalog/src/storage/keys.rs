@@ -4,29 +4,29 @@
 //!
 //! | letter | value | rest of the key |
 //! |---|---|---|
-//! | `s` | the state, which names the slot in force | |
+//! | `s` | the state, which names the active slot | |
 //! | `m` | the configuration, unless it is the initial one | |
-//! | `n` | the manifest of the slot not in force, if the slot holds a complete snapshot | |
+//! | `n` | the manifest of the inactive slot, if the slot holds a complete snapshot | |
 //! | `i` | the position of the installed snapshot, until an entry is applied | |
 //! | `#` | the member's journal of changed records | the last entry of a batch |
 //! | `r`, `R` | rows | the multihash |
-//! | `b`, `B` | bonds | the multihash |
+//! | `b`, `B` | `BlockRefs` records | the multihash |
 //! | `l`, `L` | links | the multihash, and the codec as u64 BE |
-//! | `c`, `C` | sessions of clients | their names |
-//! | `u`, `U` | open imports | their names |
+//! | `c`, `C` | sessions of clients | their ids |
+//! | `u`, `U` | open imports | their ids |
 //! | `t`, `T` | the number of records of each kind below | |
 //! | `p`, `P` | gradual pins | their ids |
 //! | `o`, `O` | ids of gradual pins by root | the root, the owner between 2 and 0 if any, the mode, the name, and 0xff with the version of the CID, if recorded |
-//! | `w`, `W` | frontiers of gradual pins | the id, the part, and the vertex |
+//! | `w`, `W` | frontiers of gradual pins | the id, the part, and the DAG node |
 //! | `f`, `F` | references | their names |
 //! | `h`, `H` | private holds of gradual pins | the multihash, the id, and the codec |
-//! | `v`, `V` | shares | the multihash and the codec |
-//! | `e`, `E` | referrers without room in their share | the multihash, the codec, and the encoded referrer |
+//! | `v`, `V` | shared holds | the multihash and the codec |
+//! | `e`, `E` | referrers that don't fit into their shared hold | the multihash, the codec, and the encoded referrer |
 //! | `x`, `X` | the ledger: owners, charges, indexes and lifetimes | a tag, and a key that depends on the tag |
 //! | `a`, `A` | the bucket | |
 //! | `d`, `D` | packs | their ids |
-//! | `k`, `K` | places of blocks | the multihash |
-//! | `q`, `Q` | lengths of blocks, by place | the pack or 0 for the queue, the offset or order, and the multihash |
+//! | `k`, `K` | locations of blocks in tiered storage | the multihash |
+//! | `q`, `Q` | lengths of blocks, by location | the pack or 0 for the queue, the offset or order, and the multihash |
 //!
 //! In each pair of letters, the lower case belongs to the first [`StorageSlot`] and the upper case to the second.
 
@@ -143,7 +143,7 @@ impl KeySpace {
         self.of_dag_node(RecordKind::Shares, dag_node)
     }
 
-    /// The start of all keys of a vertex's referrers.
+    /// The key prefix of a DAG node's referrers.
     pub(crate) fn referrers_of(self, dag_node: &DagNodeId) -> Vec<u8> {
         self.of_dag_node(RecordKind::Referrers, dag_node)
     }
@@ -154,15 +154,15 @@ impl KeySpace {
         key
     }
 
-    /// The first key that comes after every row, or bond, with a multihash up to `multihash`: no valid multihash is a
-    /// prefix of another.
+    /// The first key that comes after every row, or `BlockRefs` record, with a multihash up to `multihash`: no valid
+    /// multihash is a prefix of another.
     pub(crate) fn behind(self, kind: RecordKind, multihash: &Multihash) -> Vec<u8> {
         let mut key = self.of_block(kind, multihash);
         key.push(0);
         key
     }
 
-    /// The block whose row or bond has the key `key`.
+    /// The block whose row or `BlockRefs` record has the key `key`.
     pub(crate) fn multihash(self, kind: RecordKind, key: &[u8]) -> Result<Multihash, DecodeRecordError> {
         let bytes = key.strip_prefix(self.first(kind).as_slice()).unwrap_or_default();
         Multihash::from_bytes(bytes).map_err(|source| DecodeRecordError::Key { source })
@@ -199,19 +199,19 @@ impl KeySpace {
         Ok(PinId { opened, number })
     }
 
-    /// The start of all keys of pins by the root `multihash`.
+    /// The key prefix, in the index by root, of the pins whose root is `multihash`.
     pub(crate) fn roots_of(self, multihash: &Multihash) -> Vec<u8> {
         self.of_block(RecordKind::Roots, multihash)
     }
 
-    /// The start of all keys by `root` of pins with any owner.
+    /// The key prefix, in the index by root, of the pins of `root` that have an owner.
     pub(crate) fn owned_roots(self, root: &DagNodeId) -> Vec<u8> {
         let mut key = self.of_dag_node(RecordKind::Roots, root);
         key.push(2);
         key
     }
 
-    /// The start of all keys by `root` of one owner's pins.
+    /// The key prefix, in the index by root, of one owner's pins of `root`.
     pub(crate) fn roots_by(self, root: &DagNodeId, owner: &Owner) -> Vec<u8> {
         [&self.owned_roots(root), owner.as_str().as_bytes(), &[0]].concat()
     }
@@ -238,7 +238,7 @@ impl KeySpace {
         key
     }
 
-    /// The start of all keys of one part of a pin's frontier.
+    /// The key prefix of one part of a pin's frontier.
     pub(crate) fn frontier_of(self, id: &PinId, part: FrontierPart) -> Vec<u8> {
         let mut key = self.of_command(RecordKind::Frontiers, id.opened, id.number);
         key.push(match part {
@@ -268,12 +268,12 @@ impl KeySpace {
         Ok(DagNodeId { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
     }
 
-    /// The start of all keys of gradual pins that hold a block.
+    /// The key prefix of gradual pins that hold a block.
     pub(crate) fn holds_of(self, multihash: &Multihash) -> Vec<u8> {
         self.of_block(RecordKind::Holds, multihash)
     }
 
-    /// The start of all keys by which one pin holds a block.
+    /// The key prefix of one pin's holds on a block.
     pub(crate) fn holds_by(self, multihash: &Multihash, id: &PinId) -> Vec<u8> {
         let mut key = self.holds_of(multihash);
         key.extend_from_slice(&id.opened.0.to_be_bytes());
@@ -299,7 +299,7 @@ impl KeySpace {
         holder.ok_or(DecodeRecordError::Pin)
     }
 
-    /// The key of a reference, and the start of the keys of all references with longer names.
+    /// The key of a reference, and the key prefix of all references with longer names.
     pub(crate) fn reference(self, name: &str) -> Vec<u8> {
         let mut key = self.first(RecordKind::References);
         key.extend_from_slice(name.as_bytes());
@@ -312,7 +312,8 @@ impl KeySpace {
         name.ok_or(DecodeRecordError::Pin)
     }
 
-    /// The start of all keys of the ledger with a tag. Owners have small letters, lifetimes capitals, and indexes digits.
+    /// The key prefix of the ledger records with a tag. Tags are lower-case letters for owners, upper-case letters for
+    /// lifetimes, and digits for indexes.
     pub(crate) fn ledger(self, tag: u8) -> Vec<u8> {
         let mut key = self.first(RecordKind::Ledger);
         key.push(tag);
@@ -327,7 +328,7 @@ impl KeySpace {
         self.of_block(RecordKind::Locations, multihash)
     }
 
-    /// The start of all keys of the blocks in a pack, or in the queue.
+    /// The key prefix of the blocks in a pack, or in the queue.
     pub(crate) fn contents_of(self, pack: Option<CommandPosition>) -> Vec<u8> {
         [&self.first(RecordKind::Contents)[..], &pack.unwrap_or(CommandPosition::ZERO).0.to_be_bytes()].concat()
     }
@@ -420,5 +421,5 @@ const NEXT: u8 = b'n';
 const JOURNAL: u8 = b'#';
 const INSTALLED: u8 = b'i';
 
-/// Group, letter, the longest multihash and a codec.
+/// The length of a key with the group, the letter, the longest multihash and a codec.
 const KEY_BYTES_MAX: usize = 4 + 1 + 66 + 8;

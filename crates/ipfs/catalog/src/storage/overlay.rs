@@ -1,4 +1,4 @@
-//! Records under construction on top of a view of the table.
+//! Pending record changes on top of a view of the table.
 
 use std::collections::BTreeMap;
 

@@ -97,5 +97,5 @@ pub(crate) fn decode_as<'de, T: Deserialize<'de>>(supported: u8, record: &'de [u
 
 const RECORD_VERSION: u8 = 1;
 
-/// Room for a row or a share, the most frequent records.
+/// Enough capacity for a row or a shared hold, the most frequent records.
 const USUAL_BYTES: usize = 64;

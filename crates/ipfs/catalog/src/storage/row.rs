@@ -28,7 +28,8 @@ pub struct CatalogState {
     pub bytes: u64,
 }
 
-/// One of two places for the rows. The other slot is empty, or holds a snapshot that is not yet or no longer in force.
+/// One of two key ranges for the catalog's records. The inactive slot is empty, or holds a snapshot that is not yet or
+/// no longer the current state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StorageSlot {
     #[default]

@@ -1,4 +1,4 @@
-//! The blocks named by the rows at one moment.
+//! The set of blocks that have rows at one moment.
 
 use blockraft_blocks::Multihash;
 
@@ -7,7 +7,7 @@ use crate::storage::keys::KeySpace;
 use crate::storage::row::StorageSlot;
 use blockraft_table::table::View;
 
-/// The names in a catalog's rows at one moment, unaffected by later entries.
+/// The multihashes in a catalog's rows at one moment, unaffected by later entries.
 ///
 /// While a `RowNames` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
 pub struct RowNames<'a> {
@@ -20,8 +20,8 @@ impl<'a> RowNames<'a> {
         Self { view, group }
     }
 
-    /// For each block, whether a row of the state in force at that moment or of a snapshot in the other slot names the
-    /// block, so that its payload is needed.
+    /// For each block, whether a row for it existed at that moment, in the current state or in a snapshot in the other
+    /// slot, so that its payload is needed.
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.

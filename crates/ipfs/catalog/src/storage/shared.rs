@@ -21,7 +21,7 @@ pub(crate) struct SharedCatalog<T> {
     ///
     /// Never lower than in the state that the table shows.
     newest_import: AtomicU64,
-    /// The entry with the first collection by age; 0 before. Known before the table shows the entry.
+    /// The entry with the first `CollectOlder`; 0 until then. Set before the entry becomes visible in the table.
     collects_since: AtomicU64,
     pin_changes: Mutex<PinChanges>,
     underflows: AtomicU64,
@@ -30,7 +30,7 @@ pub(crate) struct SharedCatalog<T> {
     on_audit: Mutex<Option<Weak<dyn Fn() + Send + Sync>>>,
 }
 
-/// `flushed <= applied.position`, always.
+/// The applied and flushed positions. Invariant: `flushed <= applied.position`.
 #[derive(Clone, Copy, Debug)]
 struct ApplyProgress {
     applied: CatalogState,
@@ -47,7 +47,7 @@ enum FlushHealth {
 }
 
 impl<T: Table> SharedCatalog<T> {
-    /// For a freshly opened table: all content survived until now, so it is durable.
+    /// For a freshly opened table, whose content was read from storage and is therefore durable.
     pub(crate) fn new(table: T, applied: CatalogState, slot: StorageSlot) -> Self {
         let pin_limits = PinLimits::FORMAT;
         let flushed = applied.position;
@@ -79,7 +79,7 @@ impl<T: Table> SharedCatalog<T> {
         progress.applied = applied;
     }
 
-    /// See the field. A reader calls this method after reading rows.
+    /// The entry that opened the newest open import. A reader calls this method after reading rows.
     pub(crate) fn newest_import(&self) -> LogIndex {
         LogIndex(self.newest_import.load(Ordering::SeqCst))
     }
@@ -94,12 +94,12 @@ impl<T: Table> SharedCatalog<T> {
         self.newest_import.store(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
 
-    /// See the field. A reader calls this method after reading rows.
+    /// The entry with the first `CollectOlder`. A reader calls this method after reading rows.
     pub(crate) fn collects_since(&self) -> Option<LogIndex> {
         Some(LogIndex(self.collects_since.load(Ordering::SeqCst))).filter(|since| *since != LogIndex::ZERO)
     }
 
-    /// Called before the table shows a state with this first collection.
+    /// Called before the first `CollectOlder` becomes visible in the table.
     pub(crate) fn set_collects_since(&self, since: Option<LogIndex>) {
         self.collects_since.store(since.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
@@ -143,7 +143,7 @@ impl<T: Table> SharedCatalog<T> {
         self.progress().pin_limits = limits;
     }
 
-    /// The slot of the rows in force.
+    /// The active storage slot.
     pub(crate) fn slot(&self) -> StorageSlot {
         self.progress().slot
     }

@@ -10,10 +10,10 @@ use crate::storage::row::{CatalogState, StorageSlot};
 /// The value under the state's key in the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StateRecord {
-    /// The chain digest before the first entry: identifies cluster, group and founding members.
+    /// The chain digest before the first entry: identifies cluster, group and bootstrap members.
     pub(crate) genesis: ChainDigest,
     pub(crate) state: CatalogState,
-    /// The slot of the rows in force.
+    /// The active storage slot.
     pub(crate) slot: StorageSlot,
 }
 

@@ -1,4 +1,4 @@
-//! Digests, recounts, underflows and checks of graphs, each with planted faults.
+//! Digests, recounts, underflows and DAG checks, each with injected damage.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     ReferenceChange, ReferenceTarget, RequestCommand,
 };
 
-/// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping graphs.
+/// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping DAGs.
 fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
     let table = MemoryTable::new();
     let mut catalog = open(&table);

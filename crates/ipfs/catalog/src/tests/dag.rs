@@ -156,7 +156,7 @@ fn what_two_pins_cover_is_held_until_both_are_taken_away() {
     assert_eq!(outcomes(&catalog.apply_one(&log.commands(commands)).unwrap()), expected);
 }
 
-/// Pins count blocks, not vertices or paths.
+/// Pins count blocks, not DAG nodes or paths.
 #[test]
 fn a_pin_holds_a_block_once_however_often_it_leads_there() {
     let mut catalog = open(&MemoryTable::new());
@@ -236,9 +236,9 @@ fn a_pin_covers_so_much_and_no_more() {
         let applied = catalog.apply_one(&log.commands(pins)).unwrap();
         (outcomes(&applied), catalog.reader().reach(node(0), 9).unwrap().value)
     };
-    // Two children: three vertices with four links.
+    // Two children: three DAG nodes with four links.
     assert_eq!(dag(2), (vec![Outcome::Pinned; 2], DagCompleteness::Complete { blocks: 3 }));
-    // Three: four vertices, and six links.
+    // Three: four DAG nodes, and six links.
     assert_eq!(dag(3), (vec![Outcome::TooLarge, Outcome::Pinned], DagCompleteness::TooLarge));
 
     let flat = |children: u64, visible: u64| {

@@ -83,10 +83,11 @@ fn the_pin_of_a_directory_reads_its_records_in_sorted_batches() {
         // The row.
         commit(&mut catalog, &mut log, &puts);
         check("puts", 1.05, 0.02);
-        // Row and bond.
+        // The row and the `BlockRefs` record.
         commit(&mut catalog, &mut log, &links);
         check("links", 2.05, 0.02);
-        // Share, row, bond and links. A step reads a few records that only a later step needs.
+        // The shared hold, the row, the `BlockRefs` record and the links. A step reads a few records that only a later
+        // step needs.
         let pin = begin_pin(&mut catalog, &mut log, node(0));
         assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
         check("steps", 4.6, 0.2);

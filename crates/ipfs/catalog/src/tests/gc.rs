@@ -1,4 +1,4 @@
-//! The collection of old blocks while imports are open.
+//! Garbage collection of old blocks while imports are open.
 
 use blockraft_types::{ImportId, LogIndex};
 

@@ -159,7 +159,7 @@ fn a_table_that_took_a_snapshot_is_read_and_written_as_ever() {
     assert_eq!(lines(&table), with_newest_state(&golden[6..]));
 }
 
-/// Checks that a golden batch with turns is read, and that today's batch differs from it only in the version.
+/// Checks that a golden batch with request ids is read, and that today's batch differs from it only in the version.
 pub(super) fn check_batch(golden: &str, requests: &[Request]) {
     let stored = unhex(golden);
     let body = batch::encode(requests.iter().cloned(), BatchLimits::default()).unwrap();

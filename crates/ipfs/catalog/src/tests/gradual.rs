@@ -129,7 +129,7 @@ fn a_direct_gradual_pin_holds_its_root_alone() {
     assert_eq!(basic(&mut catalog, &mut log, delete(2)), Outcome::Deleted);
 }
 
-/// Lacking vertices must neither hide the vertices behind them nor stay unnoticed when their blocks arrive.
+/// Missing DAG nodes must neither hide the ones after them nor stay unnoticed when their blocks arrive.
 #[test]
 fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
     let (mut catalog, mut log) = step_by_step();

@@ -1,4 +1,4 @@
-//! What a step of a gradual pin costs, whatever the size of the graph.
+//! What a step of a gradual pin costs, whatever the size of the DAG.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -126,14 +126,15 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_dag() {
     let small = most(50);
     let large = most(1_000);
     assert!(large <= small + small / 10, "{small} rows, and {large}");
-    // For each vertex 13 rows and for each link 4.
+    // For each DAG node 13 rows and for each link 4.
     assert!(large <= 20 + 8 * 13 + 45 * 4, "{large} rows");
 }
 
 #[test]
 fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
-    // Shared holds read share, bond and row, and their release the frontier in place of the row. Private holds read hold,
-    // bond, row and frontier. Their release meets each hold in two steps.
+    // A step with shared holds reads the hold, the `BlockRefs` and the row; a release reads the frontier instead of the
+    // row. A step with private holds reads the hold, the `BlockRefs`, the row and the frontier; a release visits each
+    // hold in two steps.
     let cases = [(add_pin(node(0), ""), [3, 3]), (open_pin(node(0), PinMode::Recursive, ""), [4, 5])];
     for (command, budgets) in cases {
         for nodes in [10, 40] {

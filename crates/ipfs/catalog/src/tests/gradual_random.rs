@@ -1,4 +1,4 @@
-//! Gradual pins in random graphs, against a model that walks through everything again.
+//! Gradual pins in random DAGs, against a model that walks through everything again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ struct Model {
 }
 
 impl Model {
-    /// The vertices below a root whose blocks and links are present, and the other vertices that these lead to.
+    /// The DAG nodes below a root whose blocks and links are present, and the other DAG nodes that these lead to.
     fn reach(&self, root: DagNodeId, mode: PinMode) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
         let mut found = BTreeSet::new();
         let mut lacking = BTreeSet::new();

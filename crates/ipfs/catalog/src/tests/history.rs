@@ -107,9 +107,9 @@ pub(super) fn choices() -> impl Strategy<Value = Vec<Vec<u16>>> {
     prop::collection::vec(prop::collection::vec(any::<u16>(), 0..8), 0..16)
 }
 
-/// A log of puts, deletes and no-ops over few blocks, with and without sessions, with entries of consensus and changes
-/// of term in between. Sessions repeat turns, sometimes with another command. Only choices above 255 make imports,
-/// links, pins and collect commands.
+/// A log of puts, deletes and no-ops over few blocks, with and without sessions, with Raft's own entries and term
+/// changes in between. Sessions repeat request ids, sometimes with another command. Only choices above 255 make
+/// imports, links, pins and collect commands.
 pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
     let mut log = Log::new();
     let mut sessions: Vec<SessionId> = Vec::new();

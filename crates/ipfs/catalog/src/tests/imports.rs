@@ -1,4 +1,4 @@
-//! Imports prevent collection.
+//! Imports prevent garbage collection.
 
 use blockraft_types::{ImportId, LogIndex};
 

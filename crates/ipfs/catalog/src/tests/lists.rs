@@ -1,4 +1,4 @@
-//! The index of pins: its answers, its backfill, its costs and its audit.
+//! The pin index: its query results, its backfill, its costs and its audit.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

@@ -119,7 +119,7 @@ impl ModelDag {
         refs_records
     }
 
-    /// All vertices that a pin of `root` covers, by the recorded links.
+    /// All DAG nodes that a pin of `root` covers, by the recorded links.
     fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
         let mut met = BTreeSet::from([root]);
         loop {

@@ -1,4 +1,4 @@
-//! The comparisons with the model and between snapshots find planted mistakes.
+//! The comparisons with the model and between snapshots detect mutations (injected bugs).
 
 use std::panic::catch_unwind;
 
@@ -13,7 +13,7 @@ use super::history::{apply_all, choices, history, image, open};
 use super::snapshot::install_from;
 use crate::mutations;
 
-/// The number of histories that reveal a mistake. Every call uses the same histories.
+/// The number of histories that reveal a mutation. Every call uses the same histories.
 fn found(mutation: Option<&str>) -> usize {
     mutations::choose(mutation);
     let mut rng = TestRunner::deterministic();

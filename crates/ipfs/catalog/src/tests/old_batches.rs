@@ -28,7 +28,7 @@ pub(super) fn encode(requests: &[Request]) -> Bytes {
             AnyCommand::Basic(Command::Put { inline: Some(inline), .. }) => &inline[..],
             _ => &[],
         };
-        // The version, the count and the absent turn come before the command.
+        // The version, the count and the absent request id come before the command.
         let alone = newest(core::slice::from_ref(request));
         heads.extend_from_slice(&alone[3..alone.len() - inline.len()]);
         inlined.extend_from_slice(inline);

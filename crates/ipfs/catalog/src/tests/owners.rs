@@ -45,7 +45,8 @@ impl Fixture {
         fixture
     }
 
-    /// Applies a command twice in one turn. The repetition must tell the first outcome, and a recount must pass.
+    /// Applies a command twice with the same request id. The repetition must return the first outcome, and a recount
+    /// must pass.
     pub(super) fn ask(&mut self, command: RequestCommand) -> DagOutcome {
         let session = SessionId { opened: LogIndex(1), number: 0 };
         let sequence = Sequence(self.log.position.index.0);

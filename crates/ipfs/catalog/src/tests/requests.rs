@@ -39,7 +39,8 @@ impl Fixture {
         }
     }
 
-    /// Applies a command twice in one turn. The repetition must change nothing, and tell the first outcome.
+    /// Applies a command twice with the same request id. The repetition must change nothing, and return the first
+    /// outcome.
     fn ask(&mut self, command: RequestCommand) -> DagOutcome {
         let request = self.in_session(command);
         let state = |catalog: &Catalog<MemoryTable>| (pin_records(catalog), catalog.reader().imports().unwrap().value);

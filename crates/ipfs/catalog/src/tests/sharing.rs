@@ -201,7 +201,7 @@ fn each_step_is_bounded() {
     for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
         fixture.cost();
         while fixture.ask(DagCommand::AdvancePin { pin }) != end {
-            // For each vertex 13 rows and for each link 5.
+            // For each DAG node 13 rows and for each link 5.
             assert!(fixture.cost() <= 20 + 4 * 13 + 30 * 5);
         }
         fixture.ask(DagCommand::ReleasePin { pin });

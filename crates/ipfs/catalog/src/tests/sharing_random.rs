@@ -1,4 +1,4 @@
-//! Shared and private pins in random graphs, with interleaved steps, against walks of the whole graph.
+//! Shared and private pins in random DAGs, with interleaved steps, against walks of the whole DAG.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<Mem
     vec![command.into()]
 }
 
-/// The present vertices that a pin should hold, and the absent ones.
+/// The present DAG nodes that a pin should hold, and the absent ones.
 fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
     let mut found = BTreeSet::new();
     let mut absent = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The commands for a bucket.
+//! The commands for tiered storage.
 
 use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
@@ -10,24 +10,25 @@ use crate::tiering::history::HistoryChange;
 use crate::tiering::pack::{BlockTotals, Epoch};
 use crate::tiering::tier::{BackfillProgress, Report};
 
-/// A command for a bucket, in version 6 of batches. A repetition does no harm.
+/// A tiered storage command, available from batch version 6. Repeating it is harmless.
 ///
 /// The outcome is [`ColdDone`](crate::DagOutcome::ColdDone) or [`ColdRefused`](crate::DagOutcome::ColdRefused).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ColdCommand {
-    /// The [attachment](crate::tiering::BucketTier::id). Commands for another attachment are refused.
+    /// The id of the bucket's [attachment](crate::tiering::BucketTier::id). Commands for another attachment are
+    /// refused.
     pub tier: u64,
     /// The change.
     pub change: ColdChange,
 }
 
-/// A change of a bucket's records. The order of the variants belongs to the format: new variants come last.
+/// A change of a bucket's records. The order of the variants is part of the format: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ColdChange {
-    /// Ask the members to try a bucket, unless one is in use.
+    /// Ask the members to test their access to a bucket, unless a bucket is already in use.
     Propose(Label),
-    /// Record a member's answer to the command `.0`.
+    /// Record a member's response to the command `.0`.
     Report(CommandPosition, Report),
     /// Use the bucket that the command `.0` proposed, or began to detach.
     Attach(CommandPosition),
@@ -35,9 +36,9 @@ pub enum ColdChange {
     BeginDetach,
     /// Forget the bucket that the command `.0` proposed, or began to detach.
     Detach(CommandPosition),
-    /// Queue blocks from before the attachment.
+    /// Queue blocks that were stored before the bucket was attached.
     Enqueue(Names, BackfillProgress),
-    /// Open a pack, before its upload. The stamp of this command is the pack's id.
+    /// Open a pack, before its upload. The position of this command is the pack's id.
     Reserve {
         /// The uploader's random number.
         nonce: u32,
@@ -45,18 +46,19 @@ pub enum ColdChange {
         length: u32,
         /// The blocks in the object.
         written: BlockTotals,
-        /// The state in which the blocks were visible. Refused if a purge was asked for since.
+        /// The position at which the blocks were seen to be visible. The command is rejected if a purge was requested
+        /// since.
         seen: CommandPosition,
         /// Seconds since 1970.
         time: u64,
     },
-    /// Give visible blocks their places in an open pack that was read back.
+    /// Record the locations of visible blocks in an open pack, which has been verified by reading it back.
     Locate(CommandPosition, BlockOffsets),
     /// Close a pack.
     Seal(CommandPosition),
     /// Record that a pack is missing or wrong.
     MarkDamaged(CommandPosition),
-    /// Record that a pack was read whole at the time `.1`.
+    /// Record that a pack was read in full at the time `.1`.
     MarkChecked(CommandPosition, u64),
     /// Allow the removal of a sealed pack that neither a block nor a checkpoint needs, from the time `.1` on.
     Condemn(CommandPosition, u64),
@@ -64,7 +66,8 @@ pub enum ColdChange {
     Forget(CommandPosition),
     /// Ask for a checkpoint of the present state or a later one.
     WantCheckpoint,
-    /// Hold all packs for a checkpoint at this time. The stamp of this command names the checkpoint.
+    /// Begin a checkpoint with this time, which keeps all packs from being removed. The position of this command is the
+    /// checkpoint's id.
     BeginCheckpoint(u64),
     /// Record that the checkpoint `.0` is stored except for its manifest, and needs no pack after `.1`.
     CompleteCheckpoint(CommandPosition, CommandPosition),
@@ -72,30 +75,30 @@ pub enum ColdChange {
     PublishCheckpoint(CommandPosition),
     /// Allow the removal of a checkpoint that is open, or older than a published one.
     DropCheckpoint(CommandPosition),
-    /// End the hold of a dropped checkpoint.
+    /// Forget a dropped checkpoint, so that it no longer keeps packs from being removed.
     ForgetCheckpoint(CommandPosition),
-    /// Ask for the removal of all bytes of deleted blocks. Refused while former epochs aren't adopted.
+    /// Ask for the removal of all bytes of deleted blocks. Rejected until former epochs have been adopted.
     WantPurge,
-    /// Record that the purge that the command `.0` asked for is done.
+    /// Record the completion of the purge that the command `.0` requested.
     EndPurge(CommandPosition),
     /// Record that all missing packs are marked, as of this epoch.
     Surveyed(Epoch),
     /// Take over the objects of former epochs.
     Adopt,
-    /// Begin an epoch in the folder of another cluster. Only a restore applies this change, before the first pack.
+    /// Begin an epoch in the S3 prefix of another cluster. Only a restore applies this change, before the first pack.
     TakeOver {
-        /// The name of the folder.
+        /// The name of the prefix.
         folder: Label,
         /// The name of the new marker.
         holder: Label,
         /// The new epoch.
         epoch: Epoch,
-        /// The epochs that have objects in the folder.
+        /// The epochs that have objects under the prefix.
         former: Vec<Epoch>,
-        /// The time of the last checkpoint or point that was begun there.
+        /// The time of the last checkpoint or restore point that was begun under the prefix.
         time: u64,
     },
-    /// Open a pack that is in the folder already. Only a restore applies this change.
+    /// Open a pack that already exists under the prefix. Only a restore applies this change.
     Inherit {
         /// The id in the object's key. Refused unless the id is unused, and earlier than this command.
         id: CommandPosition,
@@ -110,18 +113,19 @@ pub enum ColdChange {
         /// Seconds since 1970.
         time: u64,
     },
-    /// Stop all changes of packs and checkpoints, and ask the members to check a copy of the folder. `Attach` cancels that.
+    /// Stop all changes of packs and checkpoints, and ask the members to check a copy of the prefix. `Attach` cancels
+    /// that.
     BeginMove {
-        /// The name of the folder, which the copy has too.
+        /// The name of the prefix, which is the same in the copy.
         folder: Label,
-        /// The attachment after the move.
+        /// The attachment id after the move.
         id: u64,
         /// The bucket and the prefix of the copy.
         address: Label,
     },
     /// Use the copy that the command `.0` named.
     EndMove(CommandPosition),
-    /// Change the record of the restore points, in version 7 of batches.
+    /// Change the record of the restore points. Available from batch version 7.
     History(HistoryChange),
 }
 

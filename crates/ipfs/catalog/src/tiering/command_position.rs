@@ -1,9 +1,10 @@
-//! The place of a command in the log, as one number.
+//! The position of a command in the log, as one number.
 
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
-/// The place of a command in the log. Later commands have greater stamps. Packs and checkpoints are named by stamps.
+/// The position of a command in the log. Later commands have greater positions. Packs and checkpoints use these
+/// positions as their ids.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CommandPosition(pub u64);
 
@@ -11,13 +12,13 @@ impl CommandPosition {
     /// Before all commands.
     pub const ZERO: Self = Self(0);
 
-    /// The stamp of command `number`, counted from 0, in the entry at `index`.
+    /// The position of command `number`, counted from 0, in the entry at `index`.
     #[must_use]
     pub const fn of(index: LogIndex, number: u32) -> Self {
         Self(index.0 << NUMBER_BITS | number as u64)
     }
 
-    /// The greatest stamp of the entry at `index`.
+    /// The greatest command position in the entry at `index`.
     #[must_use]
     pub const fn end_of(index: LogIndex) -> Self {
         Self::of(index, (1 << NUMBER_BITS) - 1)

@@ -6,22 +6,22 @@ use serde::{Deserialize, Serialize};
 use crate::tiering::command_position::CommandPosition;
 use crate::tiering::pack::PackRecord;
 
-/// The record of all restore points. Only the bucket lists the single points.
+/// The catalog's summary of all restore points. The individual points are listed only in the bucket.
 ///
-/// Points and checkpoints are named by their times, which are unique. The *base* of a point is the time of the full
-/// checkpoint below its increments. No point has an older base than an earlier point.
+/// Points and checkpoints are identified by their times, which are unique. The *base* of a point is the time of the
+/// full checkpoint that its increments build on. No point has an older base than an earlier point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RestorePointHistory {
-    /// The oldest point that stays. Its stamp is the end of its state.
+    /// The oldest point that is retained. Its `stamp` is the end of its state.
     pub oldest: RestorePoint,
     /// The newest point with a manifest; all zero before the first.
     pub newest: RestorePoint,
     /// The last point that was begun.
     pub begun: RestorePoint,
-    /// The last request for a point.
+    /// The last command that requested a restore point.
     pub wanted: CommandPosition,
-    /// The voters that have announced their stop, newest first.
+    /// The voters that have announced that they are stopping, newest first.
     pub(crate) stopping: [Option<NodeId>; STOPPING_MAX],
 }
 
@@ -41,9 +41,9 @@ pub struct RestorePoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum HistoryChange {
-    /// Begin the history, and the members' journals of changed records.
+    /// Start keeping restore points, and the members' journals of changed records.
     Keep,
-    /// Ask for a point of the present state or a later one.
+    /// Request a restore point of the current state or a later one.
     Want,
     /// Begin a point at the time `.0`, with the base `.1`.
     Begin(u64, u64),
@@ -52,14 +52,14 @@ pub enum HistoryChange {
     Share(CommandPosition, u64),
     /// Record that the manifest of the begun point is stored.
     Publish(CommandPosition),
-    /// Give up all points before this one.
+    /// Expire all restore points before this one.
     Expire(RestorePoint),
-    /// Record that the voter `.0` stops, or else that it runs again.
+    /// Record that the voter `.0` is stopping (`true`), or is running again (`false`).
     SetStopping(NodeId, bool),
 }
 
 impl RestorePoint {
-    /// See the fields.
+    /// A restore point from its fields.
     #[must_use]
     pub const fn new(stamp: CommandPosition, time: u64, base: u64) -> Self {
         Self { stamp, time, base }
@@ -67,13 +67,13 @@ impl RestorePoint {
 }
 
 impl RestorePointHistory {
-    /// Whether a point may need a pack that has no live block. Once false, the answer stays false.
+    /// Whether a point may need a pack that has no live block. Once false, the result stays false.
     #[must_use]
     pub fn holds(&self, pack: &PackRecord) -> bool {
         pack.is_verified && self.oldest.stamp < pack.changed
     }
 
-    /// Whether the member has announced its stop, and hasn't returned.
+    /// Whether the member has announced that it is stopping, and hasn't returned.
     #[must_use]
     pub fn is_stopping(&self, node: NodeId) -> bool {
         self.stopping.contains(&Some(node))
@@ -86,5 +86,5 @@ impl RestorePointHistory {
     }
 }
 
-/// Enough to end the quorum of twice as many voters.
+/// The most stopping voters that are recorded. That is enough to break the quorum of twice as many voters.
 const STOPPING_MAX: usize = 16;

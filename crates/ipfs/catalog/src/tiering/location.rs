@@ -1,6 +1,6 @@
-//! The place of a block: in the queue, or in a pack.
+//! The location of a block in tiered storage: in the upload queue, or in a pack.
 //!
-//! Each place has two records: one by the name of the block, and one in the order of the queue or of the pack.
+//! Each location has two records: one keyed by the block's multihash, and one by its position in the queue or the pack.
 
 use blockraft_blocks::Multihash;
 use blockraft_table::table::Pair;
@@ -14,19 +14,19 @@ use crate::tiering::command_position::CommandPosition;
 /// Where a visible block is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TierLocation {
-    /// On every member, until a pack takes the block.
+    /// On every member, until the block is written to a pack.
     Queued {
         /// The command that put the block.
         order: CommandPosition,
     },
-    /// In a pack that was read back.
+    /// In a pack that has been verified by reading it back.
     Packed {
         /// The pack.
         pack: CommandPosition,
         /// The offset of the block's bytes.
         offset: u32,
-        /// The last entry that put the block or first gave it a place in a pack. A member keeps its copy while its log
-        /// has this entry.
+        /// The last entry that put the block or first located it in a pack. A member keeps its copy while its log has
+        /// this entry.
         needed: LogIndex,
     },
 }
@@ -41,12 +41,12 @@ pub struct TieredBlock {
     pub length: u32,
     /// The pack; `None` in the queue.
     pub pack: Option<CommandPosition>,
-    /// The offset in the pack, or the order in the queue.
+    /// The offset in the pack, or the position in the queue.
     pub at: u64,
 }
 
 impl TierLocation {
-    /// The block `name` at this place.
+    /// The block `name` at this location.
     #[must_use]
     pub const fn of(self, name: Multihash, length: u32) -> TieredBlock {
         match self {
@@ -57,7 +57,7 @@ impl TierLocation {
 }
 
 impl TieredBlock {
-    /// The key of the record in the order of places.
+    /// The key of the record that is sorted by location.
     pub(crate) fn key(&self, keys: KeySpace) -> Vec<u8> {
         [&keys.contents_of(self.pack)[..], &self.at.to_be_bytes(), self.name.as_bytes()].concat()
     }

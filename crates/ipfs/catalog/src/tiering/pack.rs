@@ -9,7 +9,7 @@ use crate::tiering::command_position::CommandPosition;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PackRecord {
-    /// The reserving command.
+    /// The pack's id: the position of the command that reserved it.
     pub id: CommandPosition,
     /// The epoch of the reservation.
     pub epoch: Epoch,
@@ -19,11 +19,11 @@ pub struct PackRecord {
     pub length: u32,
     /// The blocks in the object.
     pub written: BlockTotals,
-    /// The blocks whose place is in this pack.
+    /// The blocks that are currently located in this pack.
     pub live: BlockTotals,
-    /// The step in the life of the pack.
+    /// The pack's lifecycle state.
     pub state: PackState,
-    /// The last command that sealed the pack or took a block from the pack.
+    /// The last command that sealed the pack or removed a block from it.
     pub changed: CommandPosition,
     /// Since when the object may hold bytes of deleted blocks.
     pub dead_since: Option<CommandPosition>,
@@ -35,21 +35,22 @@ pub struct PackRecord {
     pub checked: u64,
 }
 
-/// The steps in the life of a pack. No step is ever undone.
+/// The lifecycle of a pack. A pack never returns to an earlier state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PackState {
-    /// Blocks may get a place in the pack.
+    /// Blocks may still be assigned to the pack.
     Open,
-    /// Blocks only leave the pack.
+    /// Blocks can only be removed from the pack.
     Sealed,
-    /// Nothing needs the object.
+    /// No block or checkpoint needs the object, so it may be deleted.
     Condemned {
-        /// Since when, in seconds since 1970.
+        /// The time from which the pack is condemned, in seconds since 1970.
         time: u64,
     },
 }
 
-/// One history of a cluster. A forced recovery begins a new epoch, and an epoch removes only its own objects.
+/// Identifies one line of a cluster's history. A forced recovery begins a new epoch, and each epoch deletes only its
+/// own objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Epoch(pub u32);
 

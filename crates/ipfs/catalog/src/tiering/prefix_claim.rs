@@ -1,16 +1,16 @@
-//! A cluster's hold on a folder that it didn't make at its present address.
+//! A cluster's claim on an S3 prefix that it didn't create at its current bucket address.
 
 use serde::{Deserialize, Serialize};
 
 use crate::pins::label::Label;
 
-/// The folder of a cluster after a takeover, or from the beginning of a move.
+/// A cluster's S3 prefix after a takeover, or from the start of a move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PrefixClaim {
-    /// The name of the folder.
+    /// The name of the prefix.
     pub folder: Label,
-    /// The name of the cluster's marker, if the folder was taken over.
+    /// The name of the cluster's marker, if the prefix was taken over.
     pub holder: Option<Label>,
     /// During a move: the next [attachment](crate::tiering::BucketTier::id), and its address.
     pub destination: Option<(u64, Label)>,

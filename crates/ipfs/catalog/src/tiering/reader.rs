@@ -41,12 +41,12 @@ impl<T: Table> CatalogReader<T> {
         self.record(|keys| keys.pack(id))
     }
 
-    /// The place of a block.
+    /// The location of a block.
     pub fn location(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
         self.record(|keys| keys.location(name))
     }
 
-    /// The places of many blocks at one moment, in the order of `names`.
+    /// The locations of many blocks at one moment, in the order of `names`.
     pub fn locations(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -88,7 +88,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
     }
 
-    /// For each block that may be evicted, the entry that must leave the log first.
+    /// For each block that may be evicted, the entry that must first be compacted out of the log.
     ///
     /// Such a block is in a [trusted](BucketTier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
     pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
@@ -114,7 +114,7 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl CatalogExport<'_> {
-    /// Puts the place of a block, if it has one, in front of its bond.
+    /// Prepends a block's location, if it has one, to its encoded `BlockRefs`.
     pub(crate) fn add_location(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
         let view = self.view.as_ref();
         let keys = self.keys;

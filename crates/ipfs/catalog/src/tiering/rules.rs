@@ -1,4 +1,4 @@
-//! The rules of the commands for a bucket. Each rule is decided from the replicated state alone.
+//! The rules for tiered storage commands. Each rule is decided from the replicated state alone.
 
 use blockraft_types::ChainDigest;
 
@@ -42,7 +42,7 @@ impl ColdRun {
         tier.checkpoint_wanted = self.now;
     }
 
-    /// Whether the command was carried out.
+    /// Executes the command. Returns false if it is rejected.
     fn carry_out(&mut self, dag: &DagRun<'_>, ColdCommand { tier: id, change }: ColdCommand) -> Result<bool, RowError> {
         let now = self.now;
         if let ColdChange::Propose(address) = change {
@@ -66,7 +66,7 @@ impl ColdRun {
                     Some((id, address));
             }
             (ColdChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
-                // The new id refuses the commands of chores that still write to the old folder.
+                // With the new id, commands from background tasks that still write to the old prefix are rejected.
                 let Some(moved) = tier.moved() else { return Ok(false) };
                 *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
                 tier.reports.iter_mut().for_each(|report| report.trouble = None);
@@ -181,7 +181,7 @@ impl ColdRun {
             let needed = match location {
                 Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
                 Some(TierLocation::Packed { needed, .. }) => {
-                    // Only a newer checkpoint lets the old pack go.
+                    // The old pack can be deleted only after a newer checkpoint.
                     self.outdate_checkpoints();
                     needed
                 }
@@ -198,7 +198,7 @@ impl ColdRun {
         Ok(true)
     }
 
-    /// Whether the pack exists, and `change` has a new record for it.
+    /// Updates a pack's record. Returns false if the pack doesn't exist, or `change` returns no new record.
     fn change_pack(
         &mut self,
         dag: &DagRun<'_>,
@@ -241,7 +241,7 @@ impl PackRecord {
         if self.state != PackState::Open {
             return self;
         }
-        // A block without a place here may have been deleted before the reservation.
+        // A written block that isn't located in this pack may have been deleted before the reservation.
         let dead_since = (self.live != self.written).then_some(self.id);
         Self { state: PackState::Sealed, changed: now, dead_since, ..self }
     }
@@ -255,7 +255,7 @@ impl BucketTier {
         self.tenure.iter_mut().for_each(|tenure| tenure.destination = None);
     }
 
-    /// Whether `change` concerns checkpoints, and was carried out.
+    /// Applies `change` if it concerns checkpoints. Returns whether it was applied.
     fn change_checkpoints(&mut self, change: &ColdChange, now: CommandPosition) -> bool {
         use CheckpointState::{Complete, Dropped, Open, Published};
         match *change {
@@ -296,7 +296,7 @@ impl BucketTier {
         true
     }
 
-    /// Whether `change` was carried out.
+    /// Applies `change` to the restore points. Returns whether it was applied.
     fn change_history(&mut self, change: HistoryChange, now: CommandPosition) -> bool {
         let next_time = self.checkpoint_time.saturating_add(1);
         let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);

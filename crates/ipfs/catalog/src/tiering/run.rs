@@ -1,4 +1,4 @@
-//! Places and packs under construction while entries are applied.
+//! Pending changes to block locations and packs while entries are applied.
 
 use blockraft_blocks::Multihash;
 use blockraft_table::table::{Change, View};
@@ -14,14 +14,14 @@ use crate::tiering::location::TierLocation;
 use crate::tiering::pack::PackRecord;
 use crate::tiering::tier::BucketTier;
 
-/// The records of a bucket on top of a view of the table. Every method keeps the totals right.
+/// The records of a bucket on top of a view of the table. Every method keeps the totals correct.
 pub(crate) struct ColdRun {
     keys: KeySpace,
     pub(super) tier: Option<BucketTier>,
-    /// The stamp of the current command.
+    /// The position of the current command.
     pub(super) now: CommandPosition,
     records: RecordOverlay,
-    /// Whether the places and packs in the view are gone.
+    /// Whether the locations and packs in the view have been deleted.
     is_wiped: bool,
     pub(crate) underflows: UnderflowCount,
 }
@@ -43,21 +43,21 @@ impl ColdRun {
         self.now = now;
     }
 
-    /// The current command may change what a checkpoint would hold.
+    /// Marks the checkpoints as outdated, because the current command may change what a checkpoint would hold.
     pub(crate) const fn outdate_checkpoints(&mut self) {
         if let Some(tier) = &mut self.tier {
             tier.changed = self.now;
         }
     }
 
-    /// A put has made a block visible.
+    /// Records that a put has made a block visible.
     pub(crate) fn created(&mut self, name: Multihash, length: u32) {
         if self.is_in_use() {
             self.enqueue(name, length, self.now);
         }
     }
 
-    /// An entry has put a visible block: the members need their copies for that entry.
+    /// Records that an entry has put a block that was already visible. The members need their copies for that entry.
     pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), RowError> {
         if let Some(TierLocation::Packed { pack, offset, .. }) = self.location(view, name)? {
             self.records.set(
@@ -68,13 +68,13 @@ impl ColdRun {
         Ok(())
     }
 
-    /// Takes a block from its place, if it has one.
+    /// Removes a block from its location, if it has one.
     pub(crate) fn unplace(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
         let Some(location) = self.location(view, &name)? else { return Ok(()) };
         self.vacate(view, name, length, location)
     }
 
-    /// Takes a block from `location`, which must be its current place.
+    /// Removes a block from `location`, which must be its current location.
     pub(super) fn vacate(
         &mut self,
         view: &dyn View,
@@ -99,13 +99,13 @@ impl ColdRun {
         Ok(())
     }
 
-    /// Queues a block without a place.
+    /// Queues a block that has no location yet.
     pub(super) fn enqueue(&mut self, name: Multihash, length: u32, order: CommandPosition) {
         self.count(|tier| tier.queued.add(length));
         self.set_location(name, length, TierLocation::Queued { order });
     }
 
-    /// Writes both records of a place. The caller counts the block.
+    /// Writes both records of a location. The caller counts the block.
     pub(super) fn set_location(&mut self, name: Multihash, length: u32, location: TierLocation) {
         self.records.set(self.keys.location(&name), encode(&location));
         self.records.set(location.of(name, length).key(self.keys), encode(&length));
@@ -139,7 +139,7 @@ impl ColdRun {
         }
     }
 
-    /// Replaces the tier, and removes all places and packs.
+    /// Replaces the tier, and removes all locations and packs.
     pub(super) fn wipe(&mut self, tier: BucketTier) {
         self.tier = Some(tier);
         self.records = RecordOverlay::default();

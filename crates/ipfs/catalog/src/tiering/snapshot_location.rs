@@ -1,17 +1,18 @@
-//! The place of a block as a snapshot carries it, in front of the block's bond.
+//! A block's location as encoded in a snapshot, in front of the block's `BlockRefs`.
 //!
 //! ```text
 //!  3 to 5 u8 | place, in postcard | the bond, if any
 //! ```
 //!
-//! Bonds begin with 1 or 2, so the first byte tells whether a row has a place.
+//! Encoded `BlockRefs` begin with 1 or 2, so the first byte shows whether a row has a location.
 
 use bytes::Bytes;
 
 use crate::storage::record::{DecodeRecordError, encode_as};
 use crate::tiering::location::TierLocation;
 
-/// Whether the receiver of a row with this [bond](crate::ExportRow::block_refs) may do without the block's bytes.
+/// Whether the receiver of a row with these [block refs](crate::ExportRow::block_refs) may do without the block's
+/// bytes.
 #[must_use]
 pub fn is_left_in_bucket(block_refs: &[u8]) -> bool {
     matches!(block_refs.first(), Some(&(LEFT_VERSION | KEPT_VERSION)))
@@ -23,15 +24,16 @@ pub fn is_safe_in_bucket(block_refs: &[u8]) -> bool {
     block_refs.first() == Some(&LEFT_VERSION)
 }
 
-/// The [bond](crate::SnapshotBlockRefs) behind the place, if the row has one.
+/// The encoded [block refs](crate::SnapshotBlockRefs) without the location that may precede them.
 ///
 /// # Errors
-/// The place is malformed.
+/// The location is malformed.
 pub fn without_location(block_refs: &[u8]) -> Result<&[u8], DecodeRecordError> {
     split(block_refs).map(|(_, block_refs)| block_refs)
 }
 
-/// `is_trusted` tells whether the pack of the place [replaces](crate::tiering::BucketTier::trusts) local copies.
+/// Prepends `location` to the encoded block refs. `is_trusted` says whether the location's pack
+/// [replaces](crate::tiering::BucketTier::trusts) local copies.
 pub(crate) fn join(location: TierLocation, is_trusted: bool, block_refs: &[u8]) -> Bytes {
     let version = match location {
         TierLocation::Queued { .. } => FETCHED_VERSION,

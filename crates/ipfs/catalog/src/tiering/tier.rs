@@ -14,17 +14,17 @@ use crate::tiering::prefix_claim::PrefixClaim;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BucketTier {
-    /// The random number of this attachment, which is part of the name of its folder.
+    /// A random id for this attachment of the bucket, which is part of the name of its prefix.
     pub id: u64,
     /// The bucket and the prefix, as the operator wrote them.
     pub address: Label,
     /// Whether the bucket is in use.
     pub phase: TierPhase,
-    /// The command that the reports answer.
+    /// The command that the reports respond to.
     pub since: CommandPosition,
-    /// The members' answers, oldest first.
+    /// The members' responses, oldest first.
     pub reports: Vec<Report>,
-    /// How far the blocks from before the attachment are queued.
+    /// The progress of queueing the blocks that were stored before the bucket was attached.
     pub backfill: BackfillProgress,
     /// The present epoch.
     pub epoch: Epoch,
@@ -59,7 +59,8 @@ pub struct BucketTier {
     /// The restore points, from [`Upkeep`](crate::ClusterVersion::Upkeep) on.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
     pub history: Option<RestorePointHistory>,
-    /// The folder after a takeover or a move. Only a record with a history has one: its fields are read by position.
+    /// The S3 prefix after a takeover or a move. It can be set only if `history` is, because the fields are decoded by
+    /// position.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
     pub tenure: Option<PrefixClaim>,
 }
@@ -67,7 +68,7 @@ pub struct BucketTier {
 /// Whether a bucket is in use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TierPhase {
-    /// The members try the bucket.
+    /// The members are testing their access to the bucket.
     #[default]
     Probing,
     /// Blocks are packed, and may be evicted.
@@ -78,7 +79,7 @@ pub enum TierPhase {
     Detached,
 }
 
-/// A member's view of the bucket.
+/// A member's report on its access to the bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Report {
     /// The member.
@@ -89,19 +90,19 @@ pub struct Report {
     pub trouble: Option<Label>,
 }
 
-/// How far the blocks from before the attachment are queued.
+/// The progress of queueing the blocks that were stored before the bucket was attached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BackfillProgress {
     /// None of them.
     #[default]
     Start,
-    /// The blocks up to this name.
+    /// The blocks up to this multihash.
     Through(Multihash),
     /// All of them.
     Done,
 }
 
-/// A copy of the catalog in the bucket, and its hold on packs.
+/// A copy of the catalog in the bucket, which keeps the packs that it needs from being deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Checkpoint {
@@ -113,11 +114,11 @@ pub struct Checkpoint {
     pub time: u64,
     /// The epoch of the checkpoint.
     pub epoch: Epoch,
-    /// The step in the life of the checkpoint.
+    /// The checkpoint's lifecycle state.
     pub state: CheckpointState,
 }
 
-/// The steps in the life of a checkpoint.
+/// The lifecycle of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CheckpointState {
     /// Blocks and catalog are being stored.
@@ -131,7 +132,7 @@ pub enum CheckpointState {
 }
 
 impl BucketTier {
-    /// Whether blocks have places.
+    /// Whether blocks have locations in tiered storage.
     #[must_use]
     pub const fn is_in_use(&self) -> bool {
         matches!(self.phase, TierPhase::Attached | TierPhase::Detaching)
@@ -149,19 +150,20 @@ impl BucketTier {
         self.phase == TierPhase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
     }
 
-    /// Whether the pack came with a takeover, and awaits its adoption. No chore copies such a pack while it is sound.
+    /// Whether the pack came with a takeover, and awaits its adoption. No background task copies such a pack while it
+    /// is intact.
     #[must_use]
     pub fn borrows(&self, pack: &PackRecord) -> bool {
         self.holder().is_some() && !self.owns(pack.epoch)
     }
 
-    /// The name of the cluster's marker, if the folder was taken over.
+    /// The name of the cluster's marker, if the prefix was taken over.
     #[must_use]
     pub fn holder(&self) -> Option<&Label> {
         self.tenure.as_ref()?.holder.as_ref()
     }
 
-    /// Whether packs and checkpoints stand still for a move.
+    /// Whether packs and checkpoints are frozen for a move.
     #[must_use]
     pub fn is_moving(&self) -> bool {
         self.tenure.as_ref().is_some_and(|tenure| tenure.destination.is_some())
@@ -199,7 +201,7 @@ impl BucketTier {
         pack.is_verified && self.checkpoints.iter().any(may_need)
     }
 
-    /// The bucket has a checkpoint or a restore point with all commands up to this one.
+    /// The last command that a checkpoint or a restore point in the bucket includes.
     #[must_use]
     pub fn saved(&self) -> CommandPosition {
         let checkpoint = self.published().next_back().map(|checkpoint| checkpoint.begun);
@@ -219,8 +221,8 @@ fn trailing<'de, D: Deserializer<'de>, T: Deserialize<'de>>(record: D) -> Result
     Ok(Option::deserialize(record).unwrap_or_default())
 }
 
-/// The most reports. The oldest report goes first, and a member repeats a report that is missing.
+/// The maximum number of reports. The oldest report is dropped first, and a member repeats a report that is missing.
 pub(crate) const REPORTS_MAX: usize = 64;
 
-/// The most checkpoints in any state.
+/// The maximum number of checkpoints in any state.
 pub(crate) const CHECKPOINTS_MAX: usize = 128;

@@ -1,7 +1,7 @@
 //! A catalog as a sequence of pages, for backups.
 //!
 //! A dump has the state, then the rows, then the records of pins, references and owners. Unlike a snapshot, a dump
-//! lacks what belongs to one cluster: members, sessions, open imports and the bucket.
+//! omits cluster-specific state: members, sessions, open imports and the bucket.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -56,7 +56,7 @@ enum StoredPageContent<'a> {
 pub struct DumpedPin {
     /// The root, as it was pinned.
     pub root: PinRoot,
-    /// Whether the pin holds the graph below the root.
+    /// Whether the pin holds the DAG below the root.
     pub mode: PinMode,
     /// The name; empty without one.
     pub name: Label,
@@ -127,7 +127,7 @@ impl DumpPage {
     /// Reads the output of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// The bytes are no page, or a page of a newer release.
+    /// The bytes aren't a page, or were written by a newer release.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeRecordError> {
         let row = |(multihash, row, block_refs)| ExportRow { multihash, row, block_refs: bytes.slice_ref(block_refs) };
         let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };

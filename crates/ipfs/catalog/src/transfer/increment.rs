@@ -17,13 +17,14 @@ use crate::transfer::journal::{self, rank};
 use crate::transfer::pin_records::{PAGE_BYTES_MAX, PinRecord};
 use crate::transfer::snapshot::{CatalogExport, ExportRow};
 
-/// Makes the pages of a whole dump from *layers*: a dump, and the increments over it. Holds a page of each layer.
+/// Produces the pages of a full dump by merging *layers*: a dump, and the increments over it. Holds a page of each
+/// layer.
 #[derive(Debug)]
 pub struct DumpMerger {
     layers: Vec<VecDeque<(RankedKey, Option<Bytes>)>>,
     /// The next record of each layer. Of equal names, that of the newest layer comes first.
     heads: BTreeMap<(RankedKey, Reverse<usize>), Option<Bytes>>,
-    /// The layers that have no head, and haven't ended.
+    /// The layers that have no record in `heads`, and haven't ended.
     headless: Vec<usize>,
     last: Option<RankedKey>,
     state: Option<CatalogState>,
@@ -33,7 +34,7 @@ pub struct DumpMerger {
     has_ended: bool,
 }
 
-/// What a [`DumpMerger`] does next.
+/// The result of one step of a [`DumpMerger`].
 #[derive(Debug)]
 pub enum MergeStep {
     /// The merge waits to be [fed](DumpMerger::feed) from this layer. The dump is layer 0.
@@ -44,7 +45,7 @@ pub enum MergeStep {
     End,
 }
 
-/// The name of a record, behind its [`rank`].
+/// The name of a record, preceded by its [`rank`].
 type RankedKey = (usize, Bytes);
 
 impl CatalogExport<'_> {
@@ -105,7 +106,7 @@ impl CatalogExport<'_> {
 }
 
 impl DumpMerger {
-    /// A merge of so many layers.
+    /// A merger for `layers` layers.
     #[must_use]
     pub fn new(layers: usize) -> Self {
         Self {
@@ -152,7 +153,7 @@ impl DumpMerger {
         Ok(())
     }
 
-    /// Goes on until a page is needed or complete.
+    /// Merges until an input page is needed or an output page is complete.
     ///
     /// # Errors
     /// A row is malformed.

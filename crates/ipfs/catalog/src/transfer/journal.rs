@@ -1,7 +1,7 @@
 //! The names of the dumped records that each batch has changed, while a cluster keeps restore points.
 //!
-//! The journal is local: no snapshot or digest has it. Its key is the last entry of a batch. Its value has the last entry
-//! of the batch before, so a reader notices the gap that a snapshot leaves.
+//! The journal is local: no snapshot or digest has it. Each journal record is keyed by the last entry of a batch, and
+//! stores the last entry of the previous batch, so a reader notices the gap that a snapshot leaves.
 
 use blockraft_table::table::{Change, Table, View};
 use blockraft_types::LogIndex;
@@ -27,7 +27,7 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// Adds the journal's changes to a batch that leads from the state `before` to the state `after`.
+/// Adds the journal's changes to a batch that takes the catalog from the state `before` to the state `after`.
 pub(crate) fn write(
     keys: KeySpace,
     [(before, old), (after, new)]: [(LogIndex, Option<&BucketTier>); 2],
@@ -71,7 +71,7 @@ pub(crate) fn read(
     }
 }
 
-/// The place of a name's kind in a dump; `None` for the kinds that dumps lack.
+/// The sort position of a record's kind in a dump; `None` for the kinds that dumps omit.
 pub(crate) fn rank(name: &[u8]) -> Option<usize> {
     if name.first() == Some(&RecordKind::Rows.name()) {
         return Some(0);
@@ -88,7 +88,8 @@ fn start(applied: LogIndex, tier: Option<&BucketTier>) -> Option<LogIndex> {
     Some(newest.map_or(bound, |checkpoint| checkpoint.begun.index().max(bound)))
 }
 
-/// `None` if the changes don't name their records, or concern an alarm: earlier states may be copies of a wrong catalog.
+/// The journal record for a batch. `None` if the changes remove a whole key range, or touch the audit alarm, since
+/// earlier states may then be copies of a wrong catalog.
 fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
     let letter_at = keys.first(RecordKind::Rows).len() - 1;
     let mut names = Vec::new();
@@ -101,7 +102,7 @@ fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8
         }
         let Some((_, kind)) = kinds.iter().find(|(first, _)| first.last() == key.get(letter_at)) else { continue };
         let rest = key.get(letter_at + 1..)?;
-        // A dump has bonds and links within their rows.
+        // A dump stores a block's `BlockRefs` and links within its row.
         let (kind, rest) = match kind {
             RecordKind::BlockRefs => (RecordKind::Rows, rest),
             RecordKind::Links => (RecordKind::Rows, rest.split_last_chunk::<8>()?.0),
@@ -119,8 +120,9 @@ fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8
 
 const PAGE_BATCHES: usize = 32;
 
-/// Without checkpoints, as in an outage, the journal keeps between one and two times so many entries.
+/// Without checkpoints, as in an outage, the journal keeps between one and two times this many entries.
 const ENTRIES_KEPT: u64 = 1 << 23;
 
-/// An increment reads the journal once for each part of its names.
+/// The most changed names for an increment. The limit is needed because an increment rereads the journal for each
+/// portion of its names.
 const NAMES_MAX: u64 = 8 << 20;

@@ -134,7 +134,7 @@ impl ReceivedRecords {
         self.expected.unwrap_or_default() == self.found && self.tier.as_ref().map_or(0, |tier| tier.packs) == self.packs
     }
 
-    /// The number of rows that must have a place.
+    /// The number of rows that must have a location.
     pub(crate) fn locations(&self) -> u64 {
         self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
     }

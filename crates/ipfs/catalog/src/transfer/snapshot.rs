@@ -1,9 +1,9 @@
 //! Snapshots of the catalog: export on one node, import on another.
 //!
 //! A table has two slots for rows. One slot holds the state. A snapshot is written to the other slot, one range of
-//! names after the other, while entries are still applied to the first. [`Catalog::install`](crate::Catalog::install)
-//! switches to the other slot in one batch, so that a crash leaves either the old state or the new state, and never a
-//! mixture.
+//! multihashes after the other, while entries are still applied to the first.
+//! [`Catalog::install`](crate::Catalog::install) switches to the other slot in one batch, so that a crash leaves either
+//! the old state or the new state, and never a mixture.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,12 +34,12 @@ use crate::tiering::tier::BucketTier;
 use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
-/// The metadata of a snapshot: the full content without rows and [`Clients`].
+/// The metadata of a snapshot: everything except the rows and [`Clients`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotManifest {
     /// The last entry that the snapshot covers, with its chain digest, and the totals.
     pub state: CatalogState,
-    /// The configuration in force at that entry, with the index of the entry that brought it; `None` while the initial
+    /// The configuration in force at that entry, with the index of the entry that set it; `None` while the initial
     /// configuration of the group is in force.
     pub membership: Option<(LogIndex, Membership)>,
 }
@@ -51,8 +51,8 @@ pub struct ExportRow {
     pub multihash: Multihash,
     /// The row of the block.
     pub row: BlockRecord,
-    /// The encoded [bond](SnapshotBlockRefs) of the block; empty without a bond. In a cluster with a bucket,
-    /// the block's [place](crate::tiering::without_location) comes first.
+    /// The block's encoded [refs](SnapshotBlockRefs); empty if it has none. In a cluster with a bucket, the block's
+    /// [location](crate::tiering::without_location) comes first.
     pub block_refs: Bytes,
 }
 
@@ -67,7 +67,7 @@ pub struct ExportPage {
 
 /// The catalog at one moment, readable while entries are applied.
 ///
-/// While an `CatalogExport` exists, the table can't reclaim the space of replaced rows, so drop it soon.
+/// While a `CatalogExport` exists, the table can't reclaim the space of replaced rows, so drop it soon.
 pub struct CatalogExport<'a> {
     pub(crate) view: Box<dyn View + 'a>,
     pub(crate) keys: KeySpace,
@@ -97,8 +97,8 @@ impl<'a> CatalogExport<'a> {
 
     /// Rows in the order of their multihashes, from the first row after `after`.
     ///
-    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its bonds take [`PAGE_BLOCK_REFS_BYTES_MAX`],
-    /// but has at least one row.
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its encoded block refs take
+    /// [`PAGE_BLOCK_REFS_BYTES_MAX`], but has at least one row.
     ///
     /// # Errors
     /// The table is damaged or can't be read. A page is never short unless [`ExportPage::next`] says so.
@@ -189,22 +189,22 @@ impl<'a> CatalogExport<'a> {
     }
 }
 
-/// Rebuilds a snapshot in the slot that isn't in force.
+/// Rebuilds a snapshot in the inactive storage slot.
 ///
 /// Use one importer at a time, from any thread.
 ///
-/// The next importer replaces the rows of an interrupted import range by range. Until then the old rows still name
-/// their blocks ([`CatalogReader::names_many`](crate::CatalogReader::names_many)), so that no payload has to be fetched
-/// twice.
+/// The next importer replaces the rows of an interrupted import range by range. Until then the old rows still mark
+/// their blocks as needed ([`CatalogReader::names_many`](crate::CatalogReader::names_many)), so that no payload has to
+/// be fetched twice.
 #[derive(Debug)]
 pub struct SnapshotImporter<T: Table> {
     shared: Arc<SharedCatalog<T>>,
     group: KeySpace,
-    /// The last name written: the next range begins after it.
+    /// The last multihash written: the next range begins after it.
     after: Option<Multihash>,
     blocks: u64,
     bytes: u64,
-    /// The number of rows with a place.
+    /// The number of rows with a location.
     locations: u64,
     state: SnapshotImportState,
     pins: PinExpectation,
@@ -230,7 +230,7 @@ enum SnapshotImportState {
 
 /// Why a snapshot couldn't be rebuilt.
 ///
-/// The state in force is unchanged.
+/// The current state is unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SnapshotImportError {
@@ -262,7 +262,7 @@ pub enum SnapshotImportError {
     /// The snapshot has gradual pins, and some of their records are missing.
     #[error("the snapshot is missing gradual pin records")]
     PinTotals,
-    /// A bond can't be decoded.
+    /// A block's `BlockRefs` can't be decoded.
     #[error("reading a snapshot's link and pin records for block {multihash}")]
     BlockRefs {
         /// The block.
@@ -414,7 +414,7 @@ impl<T: Table> SnapshotImporter<T> {
         })
     }
 
-    /// Empties the slot that isn't in force, after an abandoned import or after an installation.
+    /// Empties the inactive storage slot, after an abandoned import or after an installation.
     ///
     /// Returns whether the slot had any content.
     ///
@@ -457,7 +457,7 @@ impl<T: Table> SnapshotImporter<T> {
         }
     }
 
-    /// Begins again from the first name, with another snapshot.
+    /// Starts over with another snapshot.
     pub const fn restart(&mut self) {
         self.after = None;
         self.blocks = 0;
@@ -489,7 +489,7 @@ pub enum InstallError {
         /// The last entry that the snapshot should cover.
         index: LogIndex,
     },
-    /// The catalog has already applied the last entry of the snapshot: the installation would go back in time.
+    /// The catalog has already applied the last entry of the snapshot: installing it would roll the catalog back.
     #[error("a snapshot of entry {found} does not come after {applied}, which was applied last")]
     Backward {
         /// The last entry that the snapshot covers.
@@ -530,7 +530,7 @@ pub enum InstallError {
     Stopped,
 }
 
-/// Adds the changes that write a row's bond and its links.
+/// Adds the changes that write a row's `BlockRefs` and its links.
 fn put_block_refs(
     multihash: Multihash,
     block_refs: &[u8],
@@ -549,9 +549,9 @@ fn put_block_refs(
     Ok(())
 }
 
-/// The limit for the bonds in a page, in bytes.
+/// The limit for the encoded block refs in a page, in bytes.
 ///
-/// A single bond may take up to 16 MiB, and is then alone in its page.
+/// Those of a single block may take up to 16 MiB, and the block is then alone in its page.
 pub(crate) const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for CatalogExport<'_> {

@@ -1,4 +1,4 @@
-//! Blocks of any known codec as values, and back: what `dag get` shows and `dag put` stores.
+//! Decodes blocks of any known codec into values and encodes them again, for `dag get` and `dag put`.
 
 use blockraft_blocks::Codec;
 use bytes::Bytes;
@@ -21,10 +21,10 @@ pub enum DecodeBlockError {
     /// Not a dag-pb node.
     #[error("the block is no valid dag-pb")]
     DagPb(#[source] DecodePbError),
-    /// A dag-pb link with a name that no text can hold.
+    /// A dag-pb link's name isn't valid UTF-8.
     #[error("the name of link {index} isn't UTF-8; read the block as bytes")]
     LinkName {
-        /// The place of the link, from 0.
+        /// The index of the link, from 0.
         index: usize,
     },
     /// Not a value of the codec.
@@ -32,7 +32,7 @@ pub enum DecodeBlockError {
     Value {
         /// The codec.
         codec: Codec,
-        /// Why.
+        /// The cause.
         source: DecodeValueError,
     },
     /// Neither a JWS nor a JWE.
@@ -53,16 +53,16 @@ pub enum EncodeBlockError {
         /// The codec.
         codec: Codec,
     },
-    /// A raw block holds bytes alone.
+    /// The value isn't bytes, which is all that a raw block can hold.
     #[error("only a bytes value can be encoded as a raw block")]
     Raw,
-    /// A dag-pb block has one form of value.
+    /// The value doesn't match the dag-pb schema.
     #[error("a dag-pb block is made of Links, with Hash, Name and Tsize, and Data in bytes: {wrong} is something else")]
     DagPb {
         /// The name of the part that doesn't fit.
         wrong: &'static str,
     },
-    /// A number or map without a form.
+    /// The codec can't represent a number or a map in the value.
     #[error("the value can't be encoded in this codec")]
     Value(#[from] EncodeValueError),
     /// Neither a JWS nor a JWE.
@@ -109,7 +109,7 @@ pub fn decode(codec: Codec, bytes: &[u8]) -> Result<Value, DecodeBlockError> {
 ///
 /// # Errors
 ///
-/// [`EncodeBlockError`] if the codec has no form for the value.
+/// [`EncodeBlockError`] if the codec can't represent the value.
 pub fn encode(codec: Codec, value: &Value) -> Result<Vec<u8>, EncodeBlockError> {
     match (codec, value) {
         (Codec::RAW, Value::Bytes(bytes)) => Ok(bytes.clone()),

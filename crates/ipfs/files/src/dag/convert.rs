@@ -27,7 +27,7 @@ use crate::dag::value::{DEPTH_MAX, Map, Value};
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConvertValueError {
-    /// More than [`DEPTH_MAX`] lists and maps inside of each other.
+    /// Lists and maps are nested more than [`DEPTH_MAX`] deep.
     #[error("more than {DEPTH_MAX} lists and maps inside of each other")]
     TooDeep,
     /// A link with a digest, or inline bytes, too long for [`Ipld`].
@@ -41,7 +41,7 @@ pub enum ConvertValueError {
     LinkRefused {
         /// The link's CID, as text.
         link: String,
-        /// Why.
+        /// The cause.
         source: ParseCidError,
     },
 }
@@ -103,7 +103,7 @@ fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError>
     }
 }
 
-/// One of the two types.
+/// Either of the two value types, `Value` and `Ipld`.
 trait ConvertibleValue {
     type Other;
 

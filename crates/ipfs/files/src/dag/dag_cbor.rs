@@ -1,8 +1,9 @@
-//! The dag-cbor codec: CBOR with links, written in the one byte form that the specification allows.
+//! The dag-cbor codec: CBOR with links, written in the only encoding that the specification allows.
 //!
-//! Reading accepts what the specification lets readers accept for the sake of old data, as kubo does: names in any order,
-//! numbers and lengths in longer forms, and floats of 16 and 32 bits. Anything else outside of the specification is refused:
-//! indefinite lengths, NaN and infinity, tags other than links, names that aren't text, and bytes behind the value.
+//! Reading accepts what the specification lets readers accept for the sake of old data, as kubo does: map keys in any
+//! order, numbers and lengths in longer forms, and floats of 16 and 32 bits. Anything else outside of the specification
+//! is refused: indefinite lengths, NaN and infinity, tags other than links, map keys that aren't text, and bytes after
+//! the value.
 
 use std::borrow::Cow;
 
@@ -23,10 +24,10 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 ///
 /// # Errors
 ///
-/// [`EncodeValueError`] for a number that IPLD has no form for.
+/// [`EncodeValueError`] for a number that IPLD can't represent.
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut bytes = Vec::new();
-    // Values yet to be written, the next one last; a value's name comes before.
+    // The values yet to be written, the next one last, each with the map key to write before it.
     let mut open = vec![(None, value)];
     while let Some((name, value)) = open.pop() {
         if let Some(name) = name {
@@ -62,7 +63,7 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     Ok(bytes)
 }
 
-/// Short names first, then by bytes: the order of the encoded names.
+/// Sorts map keys in canonical order: shorter keys first, then bytewise.
 fn in_order(map: &Map) -> Vec<(&str, &Value)> {
     let mut entries: Vec<_> = map.entries().iter().map(|(name, value)| (name.as_str(), value)).collect();
     entries.sort_by_key(|(name, _)| name.len());
@@ -107,7 +108,7 @@ fn push_head(bytes: &mut Vec<u8>, major: u8, number: u64) {
     }
 }
 
-/// Reads a block piece by piece.
+/// Reads a dag-cbor block as a sequence of events.
 #[derive(Debug)]
 pub(crate) struct CborReader<'a> {
     bytes: &'a [u8],
@@ -118,7 +119,7 @@ pub(crate) struct CborReader<'a> {
     invalid_text: InvalidText,
 }
 
-/// Whether there are links.
+/// Whether the reader recognises links.
 #[derive(Debug, PartialEq, Eq)]
 enum LinkSupport {
     Tagged,
@@ -131,7 +132,7 @@ enum ReaderPosition {
     Inside,
 }
 
-/// How many pieces a list or map still has.
+/// An open list or map, with the number of items that it still has.
 #[derive(Debug)]
 enum OpenCborContainer {
     List { values: u64 },
@@ -286,7 +287,7 @@ impl<'a> EventReader<'a> for CborReader<'a> {
     }
 }
 
-/// Items of major type 7: truth, null and floats.
+/// Items of major type 7: booleans, null and floats.
 fn simple(at: usize, minor: u8, number: u64) -> Result<ValueEvent<'static>, DecodeValueError> {
     let float = match minor {
         20 => return Ok(ValueEvent::Bool(false)),
@@ -319,5 +320,5 @@ fn half(bits: u16) -> f64 {
 /// The CBOR tag of links.
 const LINK_TAG: u64 = 42;
 
-/// What stands in front of a link's CID: the multibase prefix for plain bytes.
+/// The byte in front of a link's CID: the multibase prefix for plain bytes.
 const LINK_PREFIX: u8 = 0;

@@ -10,7 +10,7 @@ use crate::dag::dag_cbor;
 use crate::dag::foreign::ParsedCid;
 use crate::dag::value::{DecodeValueError, EventReader, Map, Value, ValueEvent};
 
-/// The pieces of a block, with a link in place of a payload that is a CID.
+/// Reads the events of a block, and reports a payload that is a CID as a link.
 pub(crate) struct LinkReader<'a> {
     inner: dag_cbor::CborReader<'a>,
     depth: usize,
@@ -46,7 +46,7 @@ impl<'a> EventReader<'a> for LinkReader<'a> {
     }
 }
 
-/// The value for users, from the stored value. An error is the name of the field that doesn't fit.
+/// Converts the stored value to the form that users see. An error is the name of the field that doesn't fit.
 pub(crate) fn shown(stored: &Value) -> Result<Value, String> {
     let (object, schema, _) = kind_of(stored)?;
     let mut entries = convert(object.entries(), schema, |bytes| Value::Text(Base::Base64Url.encode(bytes)))?;
@@ -60,7 +60,7 @@ pub(crate) fn shown(stored: &Value) -> Result<Value, String> {
 pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
     let (object, schema, list) = kind_of(shown)?;
     let link = link_of(object);
-    // Kubo can't read a block with another payload.
+    // Kubo can't read a block whose payload isn't a CID.
     if object.get(PAYLOAD).is_some() && link.is_none() {
         return Err(PAYLOAD.to_owned());
     }
@@ -74,7 +74,7 @@ pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
     if !is_general && (link.is_some() || !flattened.is_empty()) {
         outer.push((list.to_owned(), Value::List(vec![Value::Map(Map::new(flattened)?)])));
     }
-    // Direct encryption has one recipient without fields. Kubo leaves that list out, which counts for the CID.
+    // Direct encryption has one recipient without fields. Kubo leaves that list out, which affects the CID.
     outer.retain(|(name, value)| name != RECIPIENTS || *value != Value::List(vec![Value::Map(Map::default())]));
     Map::new(convert(&outer, schema, Value::Bytes)?).map(Value::Map)
 }
@@ -88,7 +88,7 @@ fn kind_of(value: &Value) -> Result<(&Map, JoseSchema, &'static str), String> {
     }
 }
 
-/// Checks the fields, and writes the binary ones by `binary`.
+/// Checks the fields, and converts the binary ones with `binary`.
 fn convert(
     entries: &[(String, Value)],
     schema: JoseSchema,

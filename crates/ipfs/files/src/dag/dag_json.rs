@@ -1,8 +1,8 @@
-//! The dag-json codec: JSON with links and bytes, written without spaces and with names in byte order.
+//! The dag-json codec: JSON with links and bytes, written without spaces and with map keys in byte order.
 //!
-//! Whole numbers keep every digit up to 64 bits. A number with a fraction or an exponent is a float. Reading accepts spaces
-//! and names in any order; repeated names are refused, and so are lone surrogates and maps that begin like a link and
-//! end like none.
+//! Whole numbers keep every digit up to 64 bits. A number with a fraction or an exponent is a float. Reading accepts
+//! spaces and keys in any order; repeated keys are refused, and so are lone surrogates and maps that begin like a link
+//! but aren't one.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -26,7 +26,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 ///
 /// # Errors
 ///
-/// [`EncodeValueError`] for a number or a map that dag-json has no form for.
+/// [`EncodeValueError`] for a number or a map that dag-json can't represent.
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut text = String::new();
     // The pieces to write, the next piece last.
@@ -88,7 +88,7 @@ enum OutputPiece<'v> {
     Value(&'v Value),
 }
 
-/// Whether a reader takes the map for a link or for bytes.
+/// Whether a reader would mistake the map for a link or for bytes.
 fn is_reserved(map: &Map) -> bool {
     let Some((SLASH, value)) = first(map) else { return false };
     match value {
@@ -120,9 +120,11 @@ fn push_text(text: &mut String, value: &str) {
     text.push('"');
 }
 
-/// The shortest digits of exactly the number, laid out as JavaScript lays out numbers, with ".0" behind whole ones.
+/// Writes the shortest digits that parse back to exactly this number, formatted as in JavaScript, with ".0" after whole
+/// numbers.
 fn push_float(text: &mut String, number: f64) {
-    // Between two equally near texts of the same length, JavaScript takes the even digit: as a fixed precision does.
+    // Of two equally near texts of the same length, JavaScript chooses the even digit, as formatting with a fixed
+    // precision does.
     let shortest = format!("{:e}", number.abs());
     let precision = shortest.split_once('e').map_or(0, |(digits, _)| digits.len().saturating_sub(2));
     let nearest = format!("{:.precision$e}", number.abs());
@@ -145,7 +147,7 @@ fn push_float(text: &mut String, number: f64) {
     .expect("writing to a String can't fail");
 }
 
-/// Reads a block piece by piece.
+/// Reads a dag-json block as a sequence of events.
 #[derive(Debug)]
 pub(crate) struct JsonReader<'a> {
     bytes: &'a [u8],
@@ -167,9 +169,9 @@ enum MapInterpretation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExpectedToken {
     Value,
-    /// Directly behind the bracket that begins a list or map.
+    /// Directly after the bracket that begins a list or map.
     FirstOrEnd,
-    /// Behind a value.
+    /// After a value.
     CommaOrEnd,
 }
 
@@ -260,7 +262,7 @@ impl<'a> JsonReader<'a> {
         Ok(event)
     }
 
-    /// The link or the bytes that begin here, or nothing before an ordinary map.
+    /// Reads the link or the bytes that begin here; `None` for an ordinary map.
     fn reserved(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         let start = self.at;
         let mut has_escapes = false;
@@ -288,7 +290,7 @@ impl<'a> JsonReader<'a> {
                 let base64 = self.text()?;
                 self.expect(b'}', "the end of bytes")?;
                 self.expect(b'}', "the end of bytes")?;
-                // Padding isn't canonical, and kubo reads it.
+                // Padding isn't canonical, but Kubo accepts it.
                 let bytes = Base::Base64.decode(base64.trim_end_matches('='));
                 let bytes = bytes.map_err(|_| DecodeValueError::Unexpected { at, expected: "bytes in base64" })?;
                 return Ok(Some(ValueEvent::Bytes(Cow::Owned(bytes))));
@@ -331,7 +333,7 @@ impl<'a> JsonReader<'a> {
             .ok_or(DecodeValueError::Forbidden { at, found: "a whole number beyond 64 bits" })
     }
 
-    /// Text with its quotes.
+    /// Reads a quoted string.
     fn text(&mut self) -> Result<Cow<'a, str>, DecodeValueError> {
         self.expect(b'"', "text in quotes")?;
         let mut text = Cow::Borrowed("");
@@ -360,7 +362,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// The character behind a backslash.
+    /// The character after a backslash.
     fn escaped(&mut self) -> Result<char, DecodeValueError> {
         let escape = self.rest().first().copied();
         let character = match escape {
@@ -379,7 +381,7 @@ impl<'a> JsonReader<'a> {
         Ok(character)
     }
 
-    /// A character in one or two groups of four hexadecimal digits, at the first `u`.
+    /// Reads a Unicode escape of one or two groups of four hexadecimal digits, starting at the first `u`.
     fn unicode(&mut self) -> Result<char, DecodeValueError> {
         let at = self.at;
         let unit = |digits: Option<&[u8]>| {
@@ -447,11 +449,11 @@ fn is_json_number(digits: &str) -> bool {
         && exponent.is_none_or(|exponent| is_digits(exponent.strip_prefix(['+', '-']).unwrap_or(exponent)))
 }
 
-/// The whole numbers that dag-cbor has a form for.
+/// The integers that dag-cbor can represent.
 const INTEGERS: core::ops::RangeInclusive<i128> = -(1 << 64)..=(1 << 64) - 1;
 
-/// The name that begins a link, and bytes.
+/// The map key that marks a link or bytes.
 const SLASH: &str = "/";
 
-/// The name inside of bytes.
+/// The inner map key that marks bytes.
 const BYTES: &str = "bytes";

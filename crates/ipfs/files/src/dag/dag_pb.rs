@@ -24,7 +24,7 @@ use crate::dag::protobuf::{
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PbNode {
-    /// The links, in the order of the bytes.
+    /// The links, in encoded order.
     pub links: Vec<PbLink>,
     /// The data. Absent and empty data have different bytes, hence different CIDs.
     pub data: Option<Bytes>,
@@ -41,14 +41,14 @@ pub struct PbLink {
     pub size: Option<u64>,
 }
 
-/// Bytes without a valid dag-pb node.
+/// Why bytes aren't a valid dag-pb node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodePbError {
-    /// A field ends behind the end of the message.
+    /// A field extends past the end of the message.
     #[error("byte {offset}: dag-pb field longer than its message")]
     CutOff {
-        /// Offset of the missing byte's field.
+        /// Offset of the truncated field.
         offset: usize,
     },
     /// A number above 64 bits.
@@ -63,7 +63,7 @@ pub enum DecodePbError {
         /// Offset of the field.
         offset: usize,
     },
-    /// A second field of a kind, or a field in the wrong order.
+    /// A field is repeated, or is in the wrong order.
     #[error("byte {offset}: dag-pb field repeated or out of order")]
     Order {
         /// Offset of the field.
@@ -88,11 +88,11 @@ pub enum DecodePbError {
 impl PbNode {
     /// Reads a node, with a copy of the bytes. [`decode_shared`](Self::decode_shared) needs no copy.
     ///
-    /// Links stay in the order of the bytes. Data in front of the links is accepted: IPFS has old blocks in that order.
+    /// Links stay in encoded order. Data in front of the links is accepted: IPFS has old blocks in that order.
     ///
     /// # Errors
     ///
-    /// [`DecodePbError`] with the offset of the first fault.
+    /// [`DecodePbError`] with the offset of the first error.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodePbError> {
         Self::decode_shared(&Bytes::copy_from_slice(bytes))
     }
@@ -101,7 +101,7 @@ impl PbNode {
     ///
     /// # Errors
     ///
-    /// [`DecodePbError`] with the offset of the first fault.
+    /// [`DecodePbError`] with the offset of the first error.
     pub fn decode_shared(bytes: &Bytes) -> Result<Self, DecodePbError> {
         let mut links = Vec::new();
         let data = visit_links(bytes, |link| links.push(link.shared(bytes)))?;
@@ -169,7 +169,7 @@ pub(crate) struct LinkRef<'a> {
 }
 
 impl LinkRef<'_> {
-    /// `node` must be the bytes that the link was read from.
+    /// Converts to a link that shares the memory of `node`, which must be the bytes that the link was read from.
     pub(crate) fn shared(self, node: &Bytes) -> PbLink {
         PbLink { name: self.name.map(|name| node.slice_ref(name)), cid: self.cid, size: self.size }
     }

@@ -1,4 +1,4 @@
-//! UnixFS directories: entries in, blocks out, sharded above a size.
+//! UnixFS directories: building, reading and editing them, with sharding above a size limit.
 
 mod builder;
 mod edit;

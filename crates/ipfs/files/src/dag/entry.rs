@@ -1,4 +1,4 @@
-//! Entries of a directory, and names without danger for a file system.
+//! Directory entries, and the check for names that are safe in a file system.
 
 use blockraft_blocks::Cid;
 use bytes::Bytes;
@@ -11,11 +11,11 @@ pub struct Entry {
     pub name: Bytes,
     /// The root of the file, directory or symlink.
     pub cid: Cid,
-    /// Bytes of all blocks below `cid`. In a directory from outside the size is a mere claim, and 0 when absent.
+    /// Bytes of all blocks below `cid`. In an untrusted directory the size is only a claim, and 0 when absent.
     pub total_size: u64,
 }
 
-/// A name impossible for a file.
+/// A name that isn't a valid file name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{:?} can't be the name of a file", String::from_utf8_lossy(name))]
 pub struct UnsafeName {
@@ -25,7 +25,7 @@ pub struct UnsafeName {
 
 /// Whether a file of a POSIX system can have the name: not empty, not `.` or `..`, without `/` and NUL.
 ///
-/// IPFS allows any bytes as a name. Ask before a name from outside becomes part of a path on disk.
+/// IPFS allows any bytes as a name. Call this before an untrusted name becomes part of a path on disk.
 ///
 /// ```
 /// use blockraft_files::dag::entry::is_safe_name;

@@ -1,4 +1,4 @@
-//! UnixFS files: bytes in, blocks out, and back.
+//! UnixFS files: building their blocks from bytes, and reading the bytes back.
 
 mod builder;
 mod reader;

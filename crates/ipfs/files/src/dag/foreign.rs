@@ -55,7 +55,7 @@ impl ParsedCid {
     pub(crate) fn from_text(text: &str) -> Result<Self, ParseCidError> {
         match text.parse() {
             Ok(cid) => Ok(Self::Known(cid)),
-            // The text is short enough and in a known base, or there were another error.
+            // The text is short enough and in a known base; otherwise the error would be a different one.
             Err(ParseCidError::Multihash(refusal)) => match multibase::decode(text) {
                 Ok((_, bytes)) => Self::from_bytes(&bytes),
                 Err(_) => Err(ParseCidError::Multihash(refusal)),
@@ -65,7 +65,7 @@ impl ParsedCid {
     }
 }
 
-/// The length of the CID at the beginning of `bytes`. The end may be missing.
+/// The length of the CID at the beginning of `bytes`. `bytes` needn't contain the whole CID.
 pub(crate) fn cid_length(bytes: &[u8]) -> Result<usize, ParseCidError> {
     if bytes.starts_with(&V0_START) {
         return Ok(V0_BYTES);

@@ -23,7 +23,7 @@ pub(crate) struct HamtBuilder<'a> {
     blocks: &'a mut Vec<NamedBlock>,
 }
 
-/// Names with equal hashes, hence without different buckets.
+/// Two names have the same hash, so no bucket can separate them.
 #[derive(Debug)]
 pub(crate) struct EqualHashes {
     pub(crate) name: Bytes,
@@ -52,7 +52,7 @@ impl<'a> HamtBuilder<'a> {
         Self { unixfs_options, bits, blocks }.shard(&entries, ShardPosition::ROOT, metadata)
     }
 
-    /// Sets or removes `name` at the end of `way`, and adds the new shards of the way to `blocks`, the root last.
+    /// Sets or removes `name` at the end of `way`, and adds the rebuilt shards of that path to `blocks`, the root last.
     pub(crate) fn change(
         unixfs_options: &'a UnixFsOptions,
         metadata: Metadata,
@@ -79,7 +79,7 @@ impl<'a> HamtBuilder<'a> {
             if position == ShardPosition::ROOT {
                 return Ok(trie.encode(slots, metadata));
             }
-            // A lone entry moves up.
+            // A shard's only remaining entry moves up into the parent.
             let is_needed = slots.len() > 1 || slots.values().any(|slot| slot.name.is_empty());
             slot = if is_needed {
                 Some(trie.encode(slots, Metadata::NONE).into_slot())
@@ -90,7 +90,7 @@ impl<'a> HamtBuilder<'a> {
         Err(no_bucket())
     }
 
-    /// Makes the shard of entries at `position`. The recursion ends with the bits of the hash.
+    /// Makes the shard of entries at `position`. The recursion ends when the hash has no bits left.
     fn shard(
         &mut self,
         entries: &[(u64, Entry)],
@@ -150,7 +150,7 @@ impl TrieRoot {
 /// The links of a shard by bucket. A link without a name leads to a shard below.
 type ShardSlots = BTreeMap<usize, Entry>;
 
-/// The way from the root of a trie to a shard: the first bits of all hashes below.
+/// A shard's position in the trie: the leading bits that all hashes below it share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ShardPosition {
     bits: u32,
@@ -160,7 +160,7 @@ pub(crate) struct ShardPosition {
 impl ShardPosition {
     pub(crate) const ROOT: Self = Self { bits: 0, path: 0 };
 
-    /// The bucket of a hash in a shard at `self`, or `None` behind the last bit.
+    /// The bucket of a hash in a shard at `self`, or `None` after the last bit.
     pub(crate) fn index(self, hash: u64, bits: u32) -> Option<usize> {
         let behind = u64::BITS.checked_sub(self.bits + bits)?;
         Some(((hash >> behind) & ((1 << bits) - 1)) as usize)
@@ -170,7 +170,7 @@ impl ShardPosition {
         Self { bits: self.bits + bits, path: self.path << bits | index as u64 }
     }
 
-    /// Whether a hash leads here.
+    /// Whether a hash belongs below this position.
     fn leads(self, hash: u64) -> bool {
         match u64::BITS.checked_sub(self.bits) {
             Some(u64::BITS) => true,
@@ -180,7 +180,7 @@ impl ShardPosition {
     }
 }
 
-/// A shard from outside. Every entry is in the right bucket, so all names are different.
+/// A validated shard from an untrusted block. Every entry is in the right bucket, so all names are different.
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
     pub(crate) slots: ShardSlots,
@@ -200,7 +200,8 @@ impl Shard {
     pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, position: ShardPosition) -> Option<Self> {
         let fanout = message.fanout?;
         let is_usual = fanout.is_power_of_two() && (FANOUT_MIN..=FANOUT_MAX).contains(&fanout);
-        // A shard below the root exists for two names or more. Empty shards could have endless paths between them.
+        // A shard below the root must cover at least two names. Otherwise a few empty shards could form an enormous
+        // number of paths.
         let is_needless = position != ShardPosition::ROOT && links.is_empty();
         if message.hash_type != Some(MURMUR3) || !is_usual || is_needless {
             return None;
@@ -276,7 +277,7 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
         h1 = (h1 ^ mix1(k1)).rotate_left(27).wrapping_add(h2).wrapping_mul(5).wrapping_add(0x52dc_e729);
         h2 = (h2 ^ mix2(k2)).rotate_left(31).wrapping_add(h1).wrapping_mul(5).wrapping_add(0x3849_5ab5);
     }
-    // Zeros behind the tail don't change the hash.
+    // Zeros after the tail don't change the hash.
     let mut padded = [0; 16];
     padded.iter_mut().zip(tail).for_each(|(slot, byte)| *slot = *byte);
     let (k1, k2) = words(&padded);

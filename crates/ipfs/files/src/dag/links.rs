@@ -11,20 +11,20 @@ use crate::dag::foreign::{ForeignCid, ParsedCid};
 use crate::dag::value::{DecodeValueError, EventReader, ValueEvent};
 use crate::dag::{dag_cbor, dag_jose, dag_json};
 
-/// How much one block may link to. Repeated links count once.
+/// The limits for the links of one block. Repeated links count once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinksLimits {
-    /// The most links.
+    /// The maximum number of links.
     pub links_max: usize,
-    /// The most bytes that the names of all linked blocks take.
+    /// The maximum encoded size of all links, in bytes.
     pub bytes_max: usize,
 }
 
-/// A block without readable links.
+/// Why the links of a block can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum LinksError {
-    /// The place of links is unknown for the codec.
+    /// The codec is unknown, so its links can't be found.
     #[error("a block of codec {codec} can't be pinned recursively: its links are unknown; pin the block directly")]
     UnknownCodec {
         /// The codec.
@@ -44,7 +44,7 @@ pub enum LinksError {
     Foreign {
         /// The linked block.
         cid: ForeignCid,
-        /// Why.
+        /// The cause.
         source: ParseCidError,
     },
     /// More links than allowed.
@@ -53,13 +53,13 @@ pub enum LinksError {
         /// The limit.
         links_max: usize,
     },
-    /// Links with longer names than allowed.
+    /// The encoded links take more bytes than allowed.
     #[error("the CIDs of the linked blocks take more than {bytes_max} bytes")]
     TooLong {
         /// The limit.
         bytes_max: usize,
     },
-    /// A dag-jose block that is no dag-cbor value.
+    /// A dag-jose block that isn't a dag-cbor value.
     #[error("the block is no valid dag-jose")]
     DagJose(#[source] DecodeValueError),
 }
@@ -67,7 +67,7 @@ pub enum LinksError {
 /// Reads all links of a block, in the order of the block, repeated ones included.
 ///
 /// Blocks of codec raw, cbor and json have no links. In dag-cbor and dag-json blocks, links are read where a value may
-/// stand, and old byte forms are accepted as [`dag_cbor`] tells. Names that a map has twice aren't looked for, and
+/// stand, and non-canonical encodings are accepted as [`dag_cbor`] describes. Repeated map keys aren't detected, and
 /// text needn't be valid UTF-8. A dag-jose block is read as dag-cbor, and also links to its payload if that is a CID.
 ///
 /// ```
@@ -172,7 +172,7 @@ impl LinksLimits {
     /// Only the length of the block limits its links.
     pub const NONE: Self = Self { links_max: usize::MAX, bytes_max: usize::MAX };
 
-    /// The most that a cluster records of a block: enough for any block of up to 4 MiB.
+    /// The limits for the links that a cluster records per block: enough for any block of up to 4 MiB.
     pub const WIDE: Self = Self { links_max: 1 << 20, bytes_max: (4 * 1024 - 64) * 1024 };
 }
 

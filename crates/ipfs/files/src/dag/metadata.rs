@@ -2,7 +2,8 @@
 
 use crate::dag::unixfs::{UnixFs, UnixFsTime};
 
-/// What a root tells beside the content. Both parts are optional, and both change the CID.
+/// The mode and modification time that a root stores with its content. Both parts are optional, and both change the
+/// CID.
 ///
 /// ```
 /// use blockraft_files::dag::metadata::Metadata;
@@ -36,7 +37,8 @@ impl Metadata {
         Self::new(message.mode, message.modified)
     }
 
-    /// Whether there is neither a mode nor a time.
+    /// The reason, if any, why a new member of `group` must not claim a store with `label`. Any label, even a damaged
+    /// one, is a reason to refuse a bootstrap.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.mode.is_none() && self.modified.is_none()

@@ -10,13 +10,13 @@ use crate::dag::unixfs::{DecodeUnixFsError, UnixFs};
 /// The links and the message of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnixFsNode {
-    /// The links, in the order of the bytes.
+    /// The links, in encoded order.
     pub links: Vec<PbLink>,
     /// The message.
     pub message: UnixFs,
 }
 
-/// A block without a UnixFS node.
+/// Why a block isn't a UnixFS node.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReadNodeError {
@@ -26,20 +26,20 @@ pub enum ReadNodeError {
         /// The block.
         cid: Cid,
     },
-    /// The block is no dag-pb node.
+    /// The block isn't a dag-pb node.
     #[error("{cid} is no dag-pb node")]
     DagPb {
         /// The block.
         cid: Cid,
-        /// The fault.
+        /// The cause.
         source: Box<DecodePbError>,
     },
-    /// The node's data is no UnixFS message.
+    /// The node's data isn't a UnixFS message.
     #[error("{cid} has no UnixFS message")]
     UnixFs {
         /// The block.
         cid: Cid,
-        /// The fault.
+        /// The cause.
         source: DecodeUnixFsError,
     },
 }
@@ -49,7 +49,7 @@ impl UnixFsNode {
     ///
     /// # Errors
     ///
-    /// [`ReadNodeError`] for the first fault.
+    /// [`ReadNodeError`] for the first error.
     pub fn read(cid: &Cid, bytes: &Bytes) -> Result<Self, ReadNodeError> {
         if cid.codec() != Codec::DAG_PB {
             return Err(ReadNodeError::Codec { cid: cid.clone() });

@@ -1,4 +1,4 @@
-//! Paths within a graph: the steps from a root to a name.
+//! Content paths: parsing them, and resolving them from a root CID.
 
 mod parse;
 mod resolve;

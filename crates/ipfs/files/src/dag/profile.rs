@@ -1,12 +1,13 @@
-//! Profiles: the choices behind a CID, beside the bytes themselves.
+//! Profiles: the import settings that, together with the content, determine a CID.
 
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Block, Cid};
 
-/// The choices behind the CIDs of files and directories. Equal content has equal CIDs only under equal choices.
+/// The import settings that determine the CIDs of files and directories. Equal content has equal CIDs only with equal
+/// settings.
 ///
-/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`UnixFsOptions`](crate::dag::unixfs_options::UnixFsOptions)
-/// has further choices.
+/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A
+/// [`UnixFsOptions`](crate::dag::unixfs_options::UnixFsOptions) has further settings.
 ///
 /// ```
 /// use blockraft_files::dag::profile::Profile;
@@ -24,7 +25,7 @@ pub struct Profile {
     pub links_per_node: usize,
     /// Form of the leaves.
     pub leaves: LeafFormat,
-    /// Measure of a directory, for the decision to shard.
+    /// How a directory's size is measured when deciding whether to shard it.
     pub directory_measure: DirectoryMeasure,
     /// Largest directory in a single block, in bytes by `directory_measure`.
     pub directory_bytes_max: usize,
@@ -39,7 +40,7 @@ pub enum LeafFormat {
     DagPb,
 }
 
-/// The measure of a directory's size.
+/// How a directory's size is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum DirectoryMeasure {
     /// Bytes of all names and CIDs.

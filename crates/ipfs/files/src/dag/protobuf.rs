@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// Reads the fields of a message in the order of the bytes.
+/// Reads the fields of a message in encoded order.
 #[derive(Clone, Debug)]
 pub(crate) struct FieldReader<'a> {
     rest: &'a [u8],
@@ -32,7 +32,7 @@ pub(crate) enum FieldValue<'a> {
     Fixed32([u8; 4]),
 }
 
-/// Bytes without a readable field.
+/// Why a protobuf field can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub(crate) enum WireError {
     #[error("byte {offset}: field longer than the message")]

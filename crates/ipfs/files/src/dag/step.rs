@@ -1,12 +1,13 @@
-//! Steps of a read: a result, or the blocks before the next result.
+//! The result of one step of a read: a value, or the blocks that the read needs first.
 
 use blockraft_blocks::{Block, Cid, CidTarget};
 use bytes::Bytes;
 
-/// The answer of a read without I/O.
+/// The result of one step of a reader that does no I/O itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step<T> {
-    /// Blocks to hand in, most urgent first. The read goes on after the first; the others save round trips.
+    /// The blocks to supply, most urgent first. The read can continue with the first alone; the others save round
+    /// trips.
     Need(Vec<Cid>),
     /// A result.
     Ready(T),

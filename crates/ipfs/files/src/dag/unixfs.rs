@@ -54,7 +54,7 @@ pub enum UnixFsKind {
     HamtShard,
 }
 
-/// A time of UnixFS.
+/// A UnixFS timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UnixFsTime {
     /// Seconds since 1970, negative before.
@@ -63,7 +63,7 @@ pub struct UnixFsTime {
     pub nanoseconds: u32,
 }
 
-/// Data without a UnixFS message.
+/// Why data isn't a UnixFS message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeUnixFsError {
@@ -114,7 +114,7 @@ impl UnixFs {
     ///
     /// # Errors
     ///
-    /// [`DecodeUnixFsError`] for the first fault.
+    /// [`DecodeUnixFsError`] for the first error.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeUnixFsError> {
         let mut message = Self::new(UnixFsKind::Raw);
         let mut kind = None;
@@ -209,7 +209,7 @@ fn decode_time(bytes: &[u8], offset: usize) -> Result<Option<UnixFsTime>, Decode
             _ => {}
         }
     }
-    // The specification forbids a written zero too.
+    // The specification also forbids an explicitly encoded zero.
     let is_valid = nanoseconds.is_none_or(|nanoseconds| (1..1_000_000_000).contains(&nanoseconds));
     let time = seconds.map(|seconds| UnixFsTime { seconds, nanoseconds: nanoseconds.unwrap_or(0) });
     Ok(time.filter(|_| is_valid))

@@ -1,4 +1,4 @@
-//! Recipes: a profile, and the rarer choices behind a CID.
+//! UnixFS import options: a profile, and the rarer settings that affect a CID.
 
 use blockraft_blocks::cid::{CidVersion, INLINE_BYTES_MAX};
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
@@ -9,7 +9,7 @@ use crate::dag::chunker::{Chunker, RabinParameters};
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::protobuf::push_varint;
 
-/// All choices behind the CIDs of files and directories: the options of `ipfs add`.
+/// All settings that determine the CIDs of files and directories: the options of `ipfs add`.
 ///
 /// The `set_` methods check values from users. The builders accept any value in the fields.
 ///
@@ -25,7 +25,7 @@ use crate::dag::protobuf::push_varint;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct UnixFsOptions {
-    /// The common choices.
+    /// The common settings.
     pub profile: Profile,
     /// The hash function. Any other than sha2-256 gives CIDv1, whatever the profile says.
     pub hash: HashCode,
@@ -52,7 +52,7 @@ pub enum DagLayout {
     Trickle,
 }
 
-/// A choice outside of the possible values.
+/// An invalid option value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum UnixFsOptionsError {
@@ -231,17 +231,17 @@ fn identity(codec: Codec, bytes: &[u8]) -> Option<Cid> {
     Cid::from_bytes(&cid).ok()
 }
 
-/// Bytes of a leaf beside the bytes of the file, with a mode and a time.
+/// The maximum number of bytes that a leaf needs in addition to the file's bytes, including a mode and a time.
 const LEAF_OVERHEAD_MAX: usize = 64;
 
-/// The most links of a node of a file. They stay in memory until the node is full.
+/// The maximum number of links of a node of a file. They stay in memory until the node is full.
 const FILE_LINKS_MAX: usize = 10_000;
 
-/// The average of a plain `rabin`.
+/// The average chunk size of `rabin` without parameters.
 const RABIN_AVERAGE_BYTES: usize = 256 << 10;
 
 /// The fewest buckets of a shard: a byte of the bit field.
 pub(crate) const FANOUT_MIN: u64 = 8;
 
-/// The most buckets of a readable shard, as in kubo.
+/// The maximum number of buckets of a readable shard, as in kubo.
 pub(crate) const FANOUT_MAX: u64 = 1024;

@@ -57,11 +57,11 @@ pub struct Map {
 pub struct ResolvedValue<'v, 's> {
     /// The last value: a link if steps remain.
     pub value: &'v Value,
-    /// Steps that belong to the linked block.
+    /// The remaining path segments, which apply to the linked block.
     pub rest: &'s [&'s str],
 }
 
-/// A path step without a value behind it.
+/// A path segment that matches no value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("no {step:?} after {taken} steps of the path")]
 pub struct NoSuchStep {
@@ -71,7 +71,7 @@ pub struct NoSuchStep {
     pub taken: usize,
 }
 
-/// Bytes that are no value of the codec. `at` is the byte offset in the block.
+/// Why bytes aren't a valid value of the codec. `at` is the byte offset in the block.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeValueError {
@@ -81,15 +81,15 @@ pub enum DecodeValueError {
         /// The offset of the end.
         at: usize,
     },
-    /// Something else than the codec's grammar asks for.
+    /// The input doesn't match the codec's grammar.
     #[error("byte {at}: expected {expected}")]
     Unexpected {
         /// The offset.
         at: usize,
-        /// What the grammar asks for.
+        /// A description of what was expected.
         expected: &'static str,
     },
-    /// A form that the surrounding format has, and IPLD hasn't.
+    /// A construct that CBOR or JSON allows, but IPLD doesn't.
     #[error("byte {at}: {found} can't be part of an IPLD value")]
     Forbidden {
         /// The offset.
@@ -108,10 +108,10 @@ pub enum DecodeValueError {
     Link {
         /// The offset.
         at: usize,
-        /// Why.
+        /// The cause.
         source: ParseCidError,
     },
-    /// More than [`DEPTH_MAX`] lists and maps inside of each other.
+    /// Lists and maps are nested more than [`DEPTH_MAX`] deep.
     #[error("byte {at}: more than {DEPTH_MAX} lists and maps inside of each other")]
     TooDeep {
         /// The offset.
@@ -123,13 +123,13 @@ pub enum DecodeValueError {
         /// The offset.
         at: usize,
     },
-    /// A name that a map has already.
+    /// A map has the same key twice.
     #[error("a map has the key {name:?} twice")]
     RepeatedName {
         /// The name.
         name: String,
     },
-    /// Bytes behind the value.
+    /// Bytes after the value.
     #[error("byte {at}: the value ended, and more bytes follow")]
     Trailing {
         /// The offset of the first surplus byte.
@@ -137,11 +137,11 @@ pub enum DecodeValueError {
     },
 }
 
-/// A value that the codec has no form for.
+/// A value that the codec can't represent.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum EncodeValueError {
-    /// Not a number, or infinite.
+    /// A float is NaN or infinite.
     #[error("NaN and infinity can't be represented in IPLD")]
     NotFinite,
     /// A whole number outside of -2^64 to 2^64 - 1.
@@ -156,7 +156,7 @@ pub enum EncodeValueError {
 }
 
 impl Value {
-    /// The value behind a path step: a map's name, or a list's index in decimal digits.
+    /// The value that a path step selects: a map's name, or a list's index in decimal digits.
     #[must_use]
     pub fn step(&self, step: &str) -> Option<&Self> {
         match self {
@@ -246,13 +246,13 @@ impl Map {
     }
 }
 
-/// A list index, spelled in the shortest way.
+/// Parses a list index, which must be in its shortest decimal form.
 fn index(step: &str) -> Option<usize> {
     let is_shortest = step == "0" || !step.starts_with(['0', '+']);
     step.parse().ok().filter(|_| is_shortest)
 }
 
-/// A piece of a value, as a codec's reader meets pieces in the block.
+/// An event that a codec's reader produces while it parses a block.
 #[derive(Debug)]
 pub(crate) enum ValueEvent<'a> {
     Null,
@@ -264,7 +264,7 @@ pub(crate) enum ValueEvent<'a> {
     Link(ParsedCid),
     ListBegins,
     MapBegins,
-    /// Followed by the value of the name.
+    /// A map key. Its value follows.
     Name(Cow<'a, str>),
     /// The innermost list or map ends.
     Ends,
@@ -272,7 +272,7 @@ pub(crate) enum ValueEvent<'a> {
 
 /// A codec's reader. Neither the stack nor the memory grows with the depth of the input beyond [`DEPTH_MAX`].
 pub(crate) trait EventReader<'a> {
-    /// The next piece, or nothing at the end of the value and of the block.
+    /// The next event; `None` at the end of the value and of the block.
     fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError>;
 
     /// The offset of the next unread byte.
@@ -337,8 +337,8 @@ enum PartialContainer {
     Map { entries: Vec<(String, Value)>, name: String },
 }
 
-/// The most lists and maps inside of each other that a block may have.
+/// The maximum nesting depth of lists and maps in a block.
 pub const DEPTH_MAX: usize = 1024;
 
-/// The most values that a decoded block may have, names and ends of lists and maps included.
+/// The maximum number of values that a decoded block may have, names and ends of lists and maps included.
 pub const ITEMS_MAX: usize = 1 << 20;

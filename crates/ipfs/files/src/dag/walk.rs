@@ -1,4 +1,4 @@
-//! Walks through a graph with limits on depth, blocks, bytes and links.
+//! Walks through a DAG with limits on depth, blocks, bytes and links.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use thiserror::Error;
 
 use crate::dag::links::{LinksError, LinksLimits, links};
 
-/// A depth-first walk from some roots, as a value: the walk names blocks, the caller fetches blocks in any order and in
-/// parallel, and visits come out in the order of the links.
+/// A depth-first walk from some roots that does no I/O itself. The walk requests blocks, the caller fetches them in any
+/// order and in parallel, and the visits are returned in link order.
 ///
 /// The order depends on roots and blocks alone, so an export gives the same CAR file every time. Identity CIDs have no block
 /// to visit; links inside of the CID's bytes are followed.
@@ -48,13 +48,13 @@ pub struct DagWalk {
     options: WalkOptions,
     /// Depth-first order, the next one last.
     pending: Vec<PendingVisit>,
-    /// As CIDv1, unless `is_by_cid`.
+    /// The visited CIDs, normalised to CIDv1 unless `is_by_cid` is set.
     seen: BTreeSet<Cid>,
     is_by_cid: bool,
     asked: BTreeMap<Multihash, RequestState>,
-    /// How many of `asked` have no answer yet.
+    /// The number of blocks in `asked` that have no response yet.
     in_flight: usize,
-    /// The memory of blocks before their turn.
+    /// The memory used by blocks that arrived before the walk reached them.
     held_bytes: usize,
     blocks: u64,
     bytes: u64,
@@ -62,33 +62,33 @@ pub struct DagWalk {
     failed: Option<WalkError>,
 }
 
-/// Scope and bounds of a [`DagWalk`].
+/// The scope and limits of a [`DagWalk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalkOptions {
     /// Where the walk ends.
     pub scope: DagScope,
     /// The treatment of a second link to a block.
     pub repeats: DuplicatePolicy,
-    /// The treatment of blocks without known links.
+    /// The treatment of blocks with an unknown codec.
     pub unknown_codecs: UnknownCodecs,
     /// Budgets. Beyond any budget the walk fails.
     pub budgets: WalkLimits,
     /// Limits on the links of each block.
     pub links: LinksLimits,
-    /// The most blocks that the walk wants at a time.
+    /// The maximum number of blocks that the walk wants at a time.
     pub parallel: usize,
-    /// The memory that may hold blocks before their turn. The blocks in flight come on top.
+    /// The memory limit for blocks that arrive before the walk reaches them. Blocks in flight don't count.
     pub ahead_bytes: usize,
-    /// The most links that the walk remembers, visited and pending ones together: about 100 bytes each.
+    /// The maximum number of links that the walk remembers, visited and pending ones together: about 100 bytes each.
     pub remembered_max: usize,
 }
 
 /// Where a [`DagWalk`] ends: `dag-scope` of a trustless gateway. (`entity` depends on UnixFS.)
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DagScope {
-    /// At the roots.
+    /// Only the roots are visited.
     Block,
-    /// Where links end.
+    /// All blocks that the roots lead to are visited.
     #[default]
     All,
 }
@@ -99,14 +99,14 @@ pub enum DuplicatePolicy {
     /// A single visit per multihash and codec.
     #[default]
     Skipped,
-    /// A visit for every link. Small graphs can have very many paths: set budgets.
+    /// A visit for every link. Small DAGs can have very many paths: set budgets.
     Visited,
 }
 
 /// The treatment of blocks with a codec unknown to [`links`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum UnknownCodecs {
-    /// The walk fails. Right for pins: no link may be lost.
+    /// The walk fails. Use this for pins, which must not miss any link.
     #[default]
     Refused,
     /// The block counts as a block without links.
@@ -116,22 +116,22 @@ pub enum UnknownCodecs {
 /// Optional budgets of a [`DagWalk`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WalkLimits {
-    /// The most links between a root and a block.
+    /// The maximum number of links between a root and a block.
     pub depth: Option<u32>,
     /// The most visited blocks.
     pub blocks: Option<u64>,
-    /// The most bytes of visited blocks.
+    /// The maximum number of bytes of visited blocks.
     pub bytes: Option<u64>,
-    /// The most links of visited blocks.
+    /// The maximum number of links of visited blocks.
     pub links: Option<u64>,
 }
 
-/// A stop of a [`DagWalk`].
+/// One visit of a [`DagWalk`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalkVisit {
     /// A block.
     Block {
-        /// The name in the link, or the root.
+        /// The CID in the link, or the root.
         cid: Cid,
         /// The block.
         block: Block,
@@ -140,16 +140,16 @@ pub enum WalkVisit {
         /// The links of the block, in order and with repeats. Empty in [`DagScope::Block`].
         links: Vec<Cid>,
     },
-    /// A block that the caller lacks. The walk goes on without.
+    /// A block that the caller doesn't have. The walk continues without it.
     Missing {
-        /// The name in the link, or the root.
+        /// The CID in the link, or the root.
         cid: Cid,
         /// The number of links from the root.
         depth: u32,
     },
 }
 
-/// A walk that can't go on.
+/// Why a walk can't continue.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum WalkError {
@@ -158,13 +158,13 @@ pub enum WalkError {
     Links {
         /// The block.
         cid: Box<Cid>,
-        /// Why.
+        /// The cause.
         source: LinksError,
     },
     /// A budget is spent.
     #[error("{cid} is beyond the budget of {budget} {of}")]
     Budget {
-        /// The first block beyond.
+        /// The first block beyond the budget.
         cid: Box<Cid>,
         /// The limited quantity.
         of: &'static str,
@@ -217,8 +217,8 @@ impl DagWalk {
         Self { is_by_cid: true, ..self }
     }
 
-    /// The blocks to fetch now, the most urgent first. No block is named again until [`supply`](Self::supply) or
-    /// [`lack`](Self::lack) answers.
+    /// The blocks to fetch now, the most urgent first. No block is requested again until [`supply`](Self::supply) or
+    /// [`lack`](Self::lack) has been called for it.
     pub fn wanted(&mut self) -> Vec<Multihash> {
         self.wanted_up_to(usize::MAX)
     }
@@ -230,7 +230,7 @@ impl DagWalk {
         for PendingVisit { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
             let Some(multihash) = cid.multihash().filter(|_| !self.is_seen(cid)) else { continue };
             let is_full = self.options.parallel <= self.in_flight || self.options.ahead_bytes <= self.held_bytes;
-            // The next block in order is wanted in any case: no other block moves the walk.
+            // The next block in order is always requested, because the walk can't advance without it.
             if (is_full || blocks <= wanted.len()) && !is_next {
                 break;
             }
@@ -253,7 +253,7 @@ impl DagWalk {
         }
     }
 
-    /// Says that a wanted block can't be had.
+    /// Reports that a wanted block is unavailable.
     pub fn lack(&mut self, multihash: Multihash) {
         if let Some(request_state @ RequestState::Awaited) = self.asked.get_mut(&multihash) {
             self.in_flight -= 1;
@@ -261,8 +261,8 @@ impl DagWalk {
         }
     }
 
-    /// Counts `cid` as visited: the walk stops there, unless repeats are visited too. For blocks that were sent before, or
-    /// graphs that are known to be complete. To be called before the walk begins.
+    /// Counts `cid` as visited: the walk stops there, unless repeats are visited too. For blocks that were sent before,
+    /// or DAGs that are known to be complete. To be called before the walk begins.
     pub fn skip(&mut self, cid: &Cid) {
         self.seen.extend(self.key(cid));
     }
@@ -285,7 +285,7 @@ impl DagWalk {
         self.pending.truncate(self.pending.len().saturating_sub(links.len()));
     }
 
-    /// The number of links that wait for their turn.
+    /// The number of links that are yet to be visited.
     #[must_use]
     pub(crate) const fn pending_links(&self) -> usize {
         self.pending.len()
@@ -298,12 +298,12 @@ impl DagWalk {
         taken.into_iter().map(|PendingVisit { cid, depth }| (cid, depth))
     }
 
-    /// Adds links with their depths behind all pending links, in order.
+    /// Adds links with their depths after all pending links, in order.
     pub(crate) fn append(&mut self, links: Vec<(Cid, u32)>) {
         self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| PendingVisit { cid, depth }));
     }
 
-    /// The block of the next stop, if it has been supplied.
+    /// The block of the next visit, if it has been supplied.
     #[must_use]
     pub(crate) fn next_block(&self) -> Option<(&Cid, &Block)> {
         let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
@@ -320,7 +320,7 @@ impl DagWalk {
         self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<PendingVisit>()
     }
 
-    /// The next stop, or `None` while the walk waits for a block or is done.
+    /// The next visit, or `None` while the walk waits for a block or is done.
     ///
     /// # Errors
     ///
@@ -336,7 +336,7 @@ impl DagWalk {
         visit
     }
 
-    /// Whether every stop was visited. False after an error.
+    /// Whether the walk has finished. False after an error.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.pending.is_empty() && self.failed.is_none()
@@ -381,7 +381,7 @@ impl DagWalk {
         self.options.repeats == DuplicatePolicy::Skipped && self.key(cid).is_some_and(|key| self.seen.contains(&key))
     }
 
-    /// `None` for an identity CID.
+    /// The key of `cid` in `seen`; `None` for an identity CID.
     fn key(&self, cid: &Cid) -> Option<Cid> {
         cid.multihash().map(|multihash| if self.is_by_cid { cid.clone() } else { Cid::v1(cid.codec(), *multihash) })
     }
@@ -439,7 +439,7 @@ fn held_bytes(block: &Block) -> usize {
 }
 
 impl Default for WalkOptions {
-    /// All that the roots lead to, each block once, without budgets; 32 blocks in flight, 32 MiB ahead, and 4 million
+    /// Visits each block below the roots once, without budgets; 32 blocks in flight, 32 MiB ahead, and 4 million
     /// remembered links.
     fn default() -> Self {
         Self {
@@ -455,5 +455,5 @@ impl Default for WalkOptions {
     }
 }
 
-/// How many pending links are looked at for blocks to fetch ahead, for each block in parallel.
+/// The number of pending links that are examined for prefetching, per block that may be in flight.
 const LOOK_AHEAD: usize = 4;

@@ -1,4 +1,4 @@
-//! Turns files, folders and links on the disk into blocks.
+//! Turns files, directories and links on the disk into blocks.
 
 use std::io;
 use std::path::Path;
@@ -16,14 +16,14 @@ use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
 use crate::writing::{BlockSink, WriteProgress, write};
 
-/// A path that wasn't added, or only in part.
+/// Why a path wasn't added, or was added only in part.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AddPathError {
     /// The disk can't be read.
     #[error(transparent)]
     Read(#[from] ReadPathError),
-    /// The paths make no tree.
+    /// The paths don't form a valid tree.
     #[error(transparent)]
     Tree(#[from] TreeError),
     /// The blocks can't be put.
@@ -31,7 +31,7 @@ pub enum AddPathError {
     Access(#[from] AccessError),
 }
 
-/// Adds a file, a link or a whole folder, and returns the root once all blocks are stored.
+/// Adds a file, a link or a whole directory, and returns the root once all blocks are stored.
 ///
 /// Symbolic links stay links. If `path` itself is a pipe, `/dev/stdin` or in `/dev/fd`, its data become a file. Nothing is
 /// pinned: in a cluster, call the function inside of [`keep()`](crate::keep()).
@@ -118,7 +118,7 @@ async fn add_found(
     if let Some(file) = cached.as_mut().and_then(|(key, cache)| cache.reuse(key, found.status.len())) {
         return Ok(file);
     }
-    // A link or a pipe may have taken the place of a plain file since the scan.
+    // A link or a pipe may have replaced a regular file since the scan.
     let flags = if found.status.is_file() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
     let file = File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&found.on_disk).await?;
     let mut blocks = Vec::new();
@@ -131,5 +131,5 @@ async fn add_found(
     Ok(file)
 }
 
-/// Entries per change of threads.
+/// The number of entries that are scanned per switch to a blocking thread.
 const SCANNED_AT_ONCE: usize = 16;

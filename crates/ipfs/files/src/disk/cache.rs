@@ -1,8 +1,8 @@
 //! Remembers the CIDs of added files, so that the next run reads only changed files.
 //!
-//! The file has a header, a record for each added file, and the SHA-256 multihash of the records. A record is a row of
-//! fields, each behind one byte with its length: key, total size, CID, the names of all blocks, and an empty field. The
-//! key is a multihash. If recent runs didn't meet the file, one more byte counts them.
+//! The file has a header, a record for each added file, and the SHA-256 multihash of the records. A record is a
+//! sequence of fields, each preceded by a length byte: key, total size, CID, the multihashes of all blocks, and an
+//! empty field. The key is a multihash. If recent runs didn't see the file, one more byte counts those runs.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
@@ -25,8 +25,8 @@ use crate::tree::TreeOptions;
 
 /// The files of the last runs of [`insert_changed`](crate::disk::insert_changed).
 ///
-/// A file counts as unchanged if its path below the top folder, its inode, length, modification time and change time, and
-/// the options are the same. Memory holds the names of all blocks.
+/// A file counts as unchanged if its path below the top directory, its inode, length, modification time and change
+/// time, and the options are the same. Memory holds the multihashes of all blocks.
 #[derive(Debug)]
 pub struct FileCache {
     path: PathBuf,
@@ -34,7 +34,7 @@ pub struct FileCache {
     known: HashMap<Bytes, CacheRecord>,
     /// The records of the files that this run has read.
     added: Vec<u8>,
-    /// Nanoseconds since 1970.
+    /// When the cache was opened, in nanoseconds since 1970.
     pub(crate) opened: i128,
     reused: (u64, u64),
 }
@@ -43,7 +43,7 @@ pub struct FileCache {
 struct CacheRecord {
     /// All fields but the key.
     fields: Bytes,
-    /// How many earlier runs added records without meeting this file. `None` once this run has met it.
+    /// How many earlier runs added records without seeing this file. `None` once this run has seen it.
     missed: Option<u8>,
 }
 
@@ -52,7 +52,7 @@ impl FileCache {
     ///
     /// # Errors
     ///
-    /// The file can't be read or written; [`io::ErrorKind::InvalidData`] if it is no cache.
+    /// The file can't be read or written; [`io::ErrorKind::InvalidData`] if it isn't a cache file.
     pub async fn open(path: &Path) -> io::Result<Self> {
         let opened = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos().cast_signed();
         let path = path.to_owned();
@@ -94,14 +94,14 @@ impl FileCache {
 
     /// Writes the cache to the disk. Call it after a failed run too.
     ///
-    /// A file is forgotten once three runs have read other files without meeting it.
+    /// A file is forgotten once three runs have read other files without seeing it.
     ///
     /// # Errors
     ///
     /// The file can't be written, and keeps its content.
     pub async fn save(self) -> io::Result<()> {
         offload(move || {
-            // Only a run that makes the cache grow has to make it shrink.
+            // Records age only in runs that add records, since only those make the cache grow.
             let step = u8::from(!self.added.is_empty());
             let mut records = self.added;
             for (key, record) in self.known {
@@ -124,13 +124,13 @@ impl FileCache {
         .await
     }
 
-    /// `None` for a pipe, and for a file so new that another change might get the same times.
+    /// The cache key of a file. `None` for a pipe, and for a file so new that another change might get the same times.
     pub(super) fn key(&mut self, found: &ScannedEntry, options: TreeOptions) -> Option<Multihash> {
         let (ScannedKind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
-        // Snapshots of one folder have different names.
+        // Omit the top directory's name, because snapshots of one directory have different names.
         let below = found.in_tree.slice(found.in_tree.iter().position(|byte| *byte == b'/').unwrap_or(0)..);
         let key_of = |path: &Bytes| {
             let file = (path, status.ino(), bytes, found.own, changed);
@@ -140,7 +140,7 @@ impl FileCache {
             )
         };
         let key = is_settled.then(|| key_of(&below))?;
-        // The keys of release 0.3.0 include the top folder's name.
+        // The keys of release 0.3.0 include the top directory's name.
         if !self.known.contains_key(key.as_bytes())
             && let Some(record) = self.known.remove(key_of(&found.in_tree).as_bytes())
         {
@@ -232,7 +232,8 @@ const MISSED_MAX: u8 = 3;
 
 const ASKED_AT_ONCE: usize = 1_024;
 
-/// Nanoseconds within which a file system may give two changes one time: two ticks of the kernel, or FAT's steps.
+/// The interval in nanoseconds within which a file system may give two changes the same timestamp: two kernel ticks, or
+/// FAT's coarse resolution.
 const FINE_TICK: i128 = 20_000_000;
 const COARSE_TICK: i128 = 2_000_000_000;
 

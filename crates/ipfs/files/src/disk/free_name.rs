@@ -1,4 +1,4 @@
-//! Renames a file, link or folder without replacing anything.
+//! Renames a file, link or directory without replacing anything.
 
 use std::path::Path;
 use std::{fs, io};
@@ -19,7 +19,7 @@ pub(super) fn rename_if_free(copy: &Path, target: &Path) -> io::Result<()> {
     rename_portably(copy, target)
 }
 
-/// A hard link never replaces anything, and a renamed folder replaces an empty folder at most. Only a file system
+/// A hard link never replaces anything, and a renamed directory replaces an empty directory at most. Only a file system
 /// without hard links can lose a file that appears between the check and the renaming.
 fn rename_portably(copy: &Path, target: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(copy)?.is_dir() && fs::hard_link(copy, target).is_ok() {

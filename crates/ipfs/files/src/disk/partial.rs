@@ -1,4 +1,4 @@
-//! Compares a file on the disk with its graph, and fetches few of the leaves.
+//! Compares a file on disk with its DAG, while fetching few of the leaves.
 
 use std::fs::File;
 use std::io;
@@ -17,7 +17,7 @@ use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
 
-/// How a file on the disk relates to the file of a graph.
+/// How a file on the disk relates to the file of a DAG.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileComparison {
     Whole,
@@ -32,14 +32,14 @@ pub(super) struct PartialFile {
 }
 
 impl PartialFile {
-    /// The outer error is the disk's.
+    /// Compares the file with the DAG. The outer error is a disk error.
     pub(super) async fn compare(
         &self,
         access: &dyn BlockAccess,
         root: &Cid,
     ) -> io::Result<Result<FileComparison, CatError>> {
         let (mut offset, is_over) = self.hashed_bytes(access, root).await?;
-        // One more byte shows whether the graph goes on.
+        // One more byte shows whether the DAG's file is longer.
         let mut pieces = cat(access, root.clone(), offset..self.length.saturating_add(1)).boxed();
         while !is_over && let Some(piece) = pieces.next().await {
             let piece = match piece {
@@ -59,8 +59,8 @@ impl PartialFile {
         Ok(Ok(if offset == self.length { FileComparison::Whole } else { FileComparison::Other }))
     }
 
-    /// The length of the beginning that has the hashes of the leaves, and whether the graph ends there. Stops at any block
-    /// that is absent or unusual.
+    /// The length of the file's prefix that matches the hashes of the leaves, and whether the DAG ends there. Stops at
+    /// any block that is absent or unusual.
     async fn hashed_bytes(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<(u64, bool)> {
         let mut offset = 0;
         let mut parts = vec![(root.clone(), self.length, 0)];

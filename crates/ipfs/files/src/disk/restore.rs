@@ -1,8 +1,8 @@
-//! Writes a file or folder from a graph to the disk. Names and links from outside can't lead elsewhere.
+//! Writes a file or directory from a DAG to disk. Untrusted names and links can't escape the target.
 //!
-//! All files and folders are made anew inside of an unfinished copy beside the target, and the copy is renamed at the end.
-//! So no name meets a link or file that was there before. A resumed run works at the target itself. There it follows no
-//! link, and never changes the kind of an entry.
+//! All files and directories are newly created inside an unfinished copy next to the target, and the copy is renamed at
+//! the end. So no name can resolve to a link or file that was there before. A resumed run works at the target itself.
+//! There it follows no link, and never changes the kind of an entry.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -33,7 +33,7 @@ use crate::list::{ListError, list};
 use crate::offload::{SHORT_BYTES_MAX, offload, offload_if};
 use crate::resolve::{Content, open_with_metadata};
 
-/// The fate of a file or link at the target. A folder is never replaced.
+/// What to do with an existing file or link at the target. A directory is never replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Existing {
     /// The file stays, and restoring fails.
@@ -42,7 +42,7 @@ pub enum Existing {
     Replaced,
 }
 
-/// The files on the disk.
+/// A summary of the restored files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreSummary {
@@ -56,20 +56,20 @@ pub struct RestoreSummary {
     pub has_skipped_metadata: bool,
 }
 
-/// A graph that wasn't restored.
+/// Why a DAG wasn't restored.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreError {
     /// A file or link is at the target, and is to be kept.
     #[error("an entry with that name already exists")]
     FileExists,
-    /// A folder is at the target.
+    /// A directory is at the target.
     #[error("an entry with that name already exists")]
     DirectoryExists,
-    /// The graph has too many entries.
+    /// The DAG has too many entries.
     #[error("more than {ENTRIES_MAX} files and directories")]
     TooManyEntries,
-    /// A block is absent or no UnixFS, or a name is unsafe.
+    /// A block is absent or isn't UnixFS, or a name is unsafe.
     #[error("reading the blocks for {}", path.display())]
     Read {
         /// The entry in the unfinished copy.
@@ -91,7 +91,7 @@ pub enum RestoreError {
         /// The entry.
         path: PathBuf,
     },
-    /// [`resume`] found another kind of entry than the graph has, such as a link in place of a folder.
+    /// [`resume`] found another kind of entry than the DAG has, such as a link instead of a directory.
     #[error("{} has a different file type", path.display())]
     OtherKind {
         /// The entry.
@@ -147,12 +147,13 @@ impl<'a> DownloadTarget<'a> {
     }
 }
 
-/// Writes the file, link or folder `root` to `target`, all or nothing. `watch` hears the length of each written piece.
+/// Writes the file, link or directory `root` to `target`, all or nothing. `watch` is called with the length of each
+/// written piece.
 ///
 /// Entries get their stored modes and modification times, without setuid and setgid.
 ///
-/// Neither a failure nor dropping the future leaves anything behind. To that end, entries are created and removed on the
-/// calling thread. The files aren't synced.
+/// Neither a failure nor dropping the future leaves any files on disk. To that end, entries are created and removed on
+/// the calling thread. The files aren't synced.
 ///
 /// # Errors
 ///
@@ -174,9 +175,10 @@ pub async fn restore<A: BlockAccess + ?Sized>(
 
 /// As [`restore`], but writes at `target` itself, and completes what is there. After a failure, all written bytes stay.
 ///
-/// Files on the disk are compared with the graph, mostly by the hashes of its leaves. A file that is the beginning of the
-/// graph's file grows. `existing` decides about files and links with other content. A replaced file is removed when the
-/// first new bytes have arrived. Entries that the graph lacks stay, and a file never changes under its other hard links.
+/// Files on the disk are compared with the DAG, mostly by the hashes of its leaves. A file that is the beginning of the
+/// DAG's file is extended. `existing` decides about files and links with other content. A replaced file is removed when
+/// the first new bytes have arrived. Entries that the DAG lacks stay, and a file never changes under its other hard
+/// links.
 ///
 /// # Errors
 ///
@@ -241,7 +243,7 @@ impl RestoreContext<'_> {
             stamps.push(&dir, metadata);
             let mut names = HashSet::new();
             let made = list(self.access, cid).boxed().map(|entry| {
-                // In a new copy, the file system refuses the second entry of a name.
+                // In a new copy, the file system itself rejects a second entry with the same name.
                 let is_repeated =
                     self.resuming.is_some() && entry.as_ref().is_ok_and(|entry| !names.insert(entry.name.to_vec()));
                 self.make_in(&dir, entry, is_repeated)
@@ -267,7 +269,7 @@ impl RestoreContext<'_> {
         entry: Result<Entry, ListError>,
         is_repeated: bool,
     ) -> Result<(RestoredEntry, bool), RestoreError> {
-        // A store in memory never waits.
+        // Yield explicitly, because an in-memory store never does.
         yield_now().await;
         let entry = entry.map_err(|error| unreadable(dir, error))?;
         if !is_safe_name(&entry.name) {
@@ -280,10 +282,10 @@ impl RestoreContext<'_> {
         self.make(entry.cid, path).await
     }
 
-    /// Makes one file, link or empty folder, and tells whether a mode or a time was skipped.
+    /// Makes one file, link or empty directory, and tells whether a mode or a time was skipped.
     async fn make(&self, cid: Cid, path: PathBuf) -> Result<(RestoredEntry, bool), RestoreError> {
         let (content, metadata) = match cid.codec() {
-            // The bytes follow anyway.
+            // A raw block is always a file, and its bytes are read later anyway.
             Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
             _ => open_with_metadata(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
         };
@@ -393,7 +395,7 @@ impl RestoreContext<'_> {
         }
     }
 
-    /// Writes the bytes behind the `found` ones.
+    /// Writes the bytes after the `found` ones.
     async fn fill(
         &self,
         mut file: File,
@@ -439,7 +441,7 @@ async fn replace_by_copy(old: PartialFile, path: &Path, found: &fs::Metadata) ->
     fs::rename(copy.path(), path).map(|()| file)
 }
 
-/// No system call replaces a file by a folder, so the file goes first.
+/// No system call replaces a file with a directory, so the file is removed first.
 fn replace(copy: &Path, target: &Path) -> io::Result<()> {
     if fs::symlink_metadata(copy)?.is_dir() && fs::symlink_metadata(target).is_ok_and(|found| !found.is_dir()) {
         fs::remove_file(target)?;
@@ -451,8 +453,8 @@ fn unreadable(path: &Path, source: impl Error + Send + Sync + 'static) -> Restor
     RestoreError::Read { path: path.to_owned(), source: Box::new(source) }
 }
 
-/// How many entries of a folder are written together.
+/// How many entries of a directory are written together.
 const ENTRIES_AT_ONCE: usize = 8;
 
-/// A small graph can name endless folders.
+/// The limit is needed because a small DAG can expand to an enormous number of directories.
 const ENTRIES_MAX: u64 = 10_000_000;

@@ -1,4 +1,4 @@
-//! Finds the files, links and folders below a path.
+//! Finds the files, links and directories below a path.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -19,9 +19,9 @@ use crate::tree::TreeOptions;
 #[error("reading {}", path.display())]
 #[non_exhaustive]
 pub struct ReadPathError {
-    /// The file, link or folder.
+    /// The file, link or directory.
     pub path: PathBuf,
-    /// The cause; of the kind [`io::ErrorKind::Unsupported`] for a device, a socket, or a pipe inside of a folder.
+    /// The cause; of the kind [`io::ErrorKind::Unsupported`] for a device, a socket, or a pipe inside of a directory.
     pub source: io::Error,
 }
 
@@ -39,9 +39,9 @@ pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, R
     offload(move || scan.map(|found| found.map(bytes)).sum()).await
 }
 
-/// A blocking depth-first walk by name. A folder comes before its entries.
+/// A blocking depth-first walk by name. A directory comes before its entries.
 pub(super) struct DirectoryScan {
-    /// Paths on the disk, each with the path of its folder in the tree. The start has no folder.
+    /// Paths on the disk, each with the path of its directory in the tree. The start has no directory.
     pending: Vec<(PathBuf, Option<Bytes>)>,
     options: TreeOptions,
 }
@@ -110,7 +110,7 @@ impl Iterator for DirectoryScan {
     }
 }
 
-/// The last name of a path; for `.` and `..`, the name of the real folder.
+/// The last name of a path; for `.` and `..`, the name of the real directory.
 fn name(path: &Path) -> io::Result<Vec<u8>> {
     Ok(match path.file_name() {
         Some(name) => name.as_bytes().to_vec(),

@@ -1,4 +1,4 @@
-//! Gives restored files, links and folders their stored modes and times.
+//! Gives restored files, links and directories their stored modes and times.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -9,9 +9,9 @@ use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_OMIT, utimensat};
 use crate::dag::metadata::Metadata;
 use crate::dag::unixfs::UnixFsTime;
 
-/// The folders with a mode or a time, each before the folders below it.
+/// The directories with a mode or a time, each before the directories below it.
 ///
-/// They are stamped last: a new entry changes a folder's time, and a mode may forbid new entries.
+/// Their metadata is applied last, because a new entry changes a directory's time, and a mode may forbid new entries.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryStamps {
     directories: Vec<(PathBuf, Metadata)>,
@@ -24,13 +24,14 @@ impl DirectoryStamps {
         }
     }
 
-    /// Returns whether all was applied. Goes upwards, since a mode may close the way down, or open it to other users.
+    /// Applies the modes and times, and returns whether all were applied. Works from the deepest directory up, since a
+    /// mode may block access to the directories below, or open them to other users.
     pub(super) fn apply(&self) -> bool {
         let skipped = self.directories.iter().rev().filter(|(path, metadata)| !stamp(path, *metadata));
         skipped.count() == 0
     }
 
-    /// Makes the folders removable again.
+    /// Makes the directories removable again.
     pub(super) fn unlock(&self) {
         for (path, _) in &self.directories {
             let _left = fs::set_permissions(path, Permissions::from_mode(0o700));
@@ -38,11 +39,11 @@ impl DirectoryStamps {
     }
 }
 
-/// Stamps a file or folder, and returns whether all was applied. Some file systems have no modes.
+/// Sets the mode and time of a file or directory, and returns whether all was applied. Some file systems have no modes.
 pub(super) fn stamp(path: &Path, metadata: Metadata) -> bool {
     let has_time = stamp_time(path, metadata);
     let Some(mode) = permissions(metadata) else { return has_time };
-    // With setuid or setgid, a stranger's program would run with the rights of the user.
+    // With setuid or setgid, an untrusted program would run with the user's privileges.
     let harmless = mode & 0o1777;
     fs::set_permissions(path, Permissions::from_mode(harmless)).is_ok() && harmless == mode && has_time
 }
@@ -64,7 +65,7 @@ pub(super) fn is_stamped(found: &fs::Metadata, metadata: Metadata) -> bool {
         && (found.is_symlink() || permissions(metadata).is_none_or(|mode| found.mode() & 0o7777 == mode & 0o1777))
 }
 
-/// Makes an existing folder writable if it gets a stored mode afterwards. If that fails, writing reports the cause.
+/// Makes an existing directory writable if it gets a stored mode afterwards. If that fails, writing reports the cause.
 pub(super) fn unlock_directory(path: &Path, found: &fs::Metadata, metadata: Metadata) {
     if permissions(metadata).is_some() && found.mode() & 0o700 != 0o700 {
         let _left = fs::set_permissions(path, Permissions::from_mode(found.mode() | 0o700));

@@ -1,17 +1,17 @@
-//! Unfinished files and folders, which go unless they get their final name.
+//! Unfinished files and directories, which are removed unless they get their final name.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fs, process};
 
-/// The place for an unfinished file or folder. Dropping the value removes what hasn't been renamed by then.
+/// The temporary path of an unfinished file or directory. Dropping the value removes what hasn't been renamed by then.
 #[derive(Debug)]
 pub struct UnfinishedPath {
     path: PathBuf,
 }
 
 impl UnfinishedPath {
-    /// Chooses a name in the folder of `target`, and creates nothing.
+    /// Chooses a name in the directory of `target`, and creates nothing.
     #[must_use]
     pub fn beside(target: &Path) -> Self {
         Self { path: unfinished(target) }
@@ -30,7 +30,7 @@ impl Drop for UnfinishedPath {
     }
 }
 
-/// The name of an unfinished copy of `path`, in the same folder so that a rename can replace `path` atomically.
+/// The name of an unfinished copy of `path`, in the same directory so that a rename can replace `path` atomically.
 ///
 /// The time is part of the name, because process ids repeat: in containers most processes have the same id.
 fn unfinished(path: &Path) -> PathBuf {

@@ -1,4 +1,4 @@
-//! Changes of the mutable folders, as values: a change that lost a race is applied again to the newer root.
+//! MFS changes as values, so that a change that lost a race can be applied again to the newer root.
 
 use crate::dag::unixfs::UnixFsTime;
 use crate::mfs::cid_format::CidFormat;
@@ -9,27 +9,27 @@ use crate::mfs::stat::MfsStat;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Change {
-    /// Makes a folder.
+    /// Makes a directory.
     MakeDirectory {
-        /// The new folder.
+        /// The new directory.
         path: MfsPath,
-        /// Whether missing folders above are made, and an existing folder is no error.
+        /// Whether missing parent directories are created, and an existing directory isn't an error.
         parents: bool,
-        /// The naming in place of the inherited one.
+        /// The CID format to use instead of the inherited one.
         cid_format: Option<CidFormat>,
     },
-    /// Gives content a further path.
+    /// Copies content to a new path.
     Copy {
         /// The content.
         from: CopySource,
-        /// The new entry. With a slash at the end, the folder for an entry with the last name of a source path.
+        /// The new entry. With a trailing slash, the directory in which to create an entry named like the source path.
         to: MfsPath,
-        /// Whether missing folders above are made.
+        /// Whether missing parent directories are created.
         parents: bool,
         /// Whether a file at the destination is replaced.
         force: bool,
     },
-    /// Moves an entry: into a folder if `to` is one, and otherwise to that path, where a file is replaced.
+    /// Moves an entry: into a directory if `to` is one, and otherwise to that path, where a file is replaced.
     Move {
         /// The entry.
         from: MfsPath,
@@ -40,14 +40,14 @@ pub enum Change {
     Remove {
         /// The entry.
         path: MfsPath,
-        /// Whether the entry may be a folder.
+        /// Whether the entry may be a directory.
         recursive: bool,
         /// Like `recursive`, and an absent entry is no error.
         force: bool,
     },
-    /// Takes the result of [`MfsDraft::write`](crate::mfs::MfsDraft::write).
+    /// Applies the result of [`MfsDraft::write`](crate::mfs::MfsDraft::write).
     Write(WrittenFile),
-    /// Gives a folder's own block another kind of CID.
+    /// Changes the CID format of a directory's own block.
     SetCidFormat(MfsPath, CidFormat),
     /// Stores POSIX permissions; 0 removes them.
     SetMode(MfsPath, u32),
@@ -69,23 +69,23 @@ pub enum CopySource {
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct WriteOptions {
-    /// The place of the first byte. Zeros fill a gap behind the end of the file.
+    /// The offset of the first byte. A gap after the end of the file is filled with zeros.
     pub offset: u64,
     /// Whether a missing file is made.
     pub create: bool,
-    /// Whether missing folders above are made.
+    /// Whether missing parent directories are created.
     pub parents: bool,
     /// Whether the file is emptied first.
     pub truncate: bool,
     /// Whether new leaves are raw blocks; by default, in files with a CIDv1.
     pub raw_leaves: Option<bool>,
-    /// The naming of a new file and of new folders, in place of the inherited one.
+    /// The CID format for a new file and new directories, instead of the inherited one.
     pub cid_format: Option<CidFormat>,
     /// The present time, for a file that has a stored time.
     pub now: Option<UnixFsTime>,
 }
 
-/// A stored new version of a file, which no folder has yet.
+/// A new version of a file, which is stored but not yet linked into a directory.
 #[derive(Clone, Debug)]
 pub struct WrittenFile {
     pub(super) path: MfsPath,
@@ -98,7 +98,7 @@ pub struct WrittenFile {
 }
 
 impl Change {
-    /// The content that the change brings into the folders.
+    /// The content that the change adds to MFS.
     #[must_use]
     pub fn content(&self) -> Option<&MfsStat> {
         match self {

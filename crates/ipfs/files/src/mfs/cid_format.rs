@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::unixfs_options::UnixFsOptions;
 
-/// How new blocks get their CIDs. New entries inherit the naming of their folder.
+/// The CID version and hash function for new blocks. New entries inherit the format of their directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CidFormat {
@@ -18,7 +18,7 @@ pub enum CidFormat {
 }
 
 impl CidFormat {
-    /// The naming that gave `cid`. A changed block may outgrow an identity CID, and gets SHA2-256.
+    /// The format of `cid`. A changed block may outgrow an identity CID, and gets SHA2-256.
     pub(super) fn of(cid: &Cid) -> Self {
         match cid.version() {
             CidVersion::V0 => Self::V0,
@@ -32,7 +32,7 @@ impl CidFormat {
         NamedBlock { cid: short.flatten().unwrap_or_else(|| block.cid(codec)), block }
     }
 
-    /// Kubo's defaults with this naming.
+    /// Kubo's defaults with this CID format.
     pub(super) fn unixfs_options(self) -> UnixFsOptions {
         match self {
             Self::V0 => Profile::UNIXFS_V0_2015.into(),

@@ -22,7 +22,8 @@ use crate::mfs::tree::{MfsTree, empty_directory};
 use crate::tree::EntryKind;
 use crate::writing::put;
 
-/// A version of the mutable folders that takes changes. The changed folders stay in memory until [`store`](Self::store).
+/// A working copy of the MFS tree, to which changes are applied. The changed directories stay in memory until
+/// [`store`](Self::store).
 pub struct MfsDraft<'a> {
     tree: MfsTree<'a>,
     only_adds: bool,
@@ -34,15 +35,16 @@ pub struct MfsDraft<'a> {
 pub struct StoredDraft {
     /// The new root.
     pub root: Cid,
-    /// The folders' new blocks.
+    /// The directories' new blocks.
     pub blocks: Vec<Cid>,
 }
 
-/// A root to replace all folders with: `root` if that is a stored folder, and for `None` an empty folder, which is put.
+/// Checks a replacement for the MFS root. Returns `root` if that is a stored directory; for `None`, stores and returns
+/// an empty directory.
 ///
 /// # Errors
 ///
-/// [`MfsError::UnfitRoot`], or a fault of the root's block.
+/// [`MfsError::UnfitRoot`], or an error in reading the root's block.
 pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, MfsError> {
     let draft = MfsDraft::new(access, root);
     let found = draft.stat(&MfsPath::ROOT).await?;
@@ -53,7 +55,7 @@ pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result
 }
 
 impl<'a> MfsDraft<'a> {
-    /// Begins with the folder `root`, or with an empty folder.
+    /// Begins with the directory `root`, or with an empty directory.
     #[must_use]
     pub fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
         Self { tree: MfsTree::new(access, root), only_adds: false }
@@ -70,12 +72,12 @@ impl<'a> MfsDraft<'a> {
     ///
     /// # Errors
     ///
-    /// [`MfsError::Absent`], or a fault of the blocks on the way.
+    /// [`MfsError::Absent`], or an error in reading the blocks along the path.
     pub async fn stat(&self, path: &MfsPath) -> Result<MfsStat, MfsError> {
         self.tree.find(path).await?.ok_or(MfsError::Absent)
     }
 
-    /// The entries of a folder from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
+    /// The entries of a directory from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
     pub fn list(&self, dir: Cid) -> impl Stream<Item = Result<Entry, MfsError>> + Send + Unpin + '_ {
         list(&self.tree.blocks as &dyn BlockAccess, dir).boxed().map_err(|error| match error {
             ListError::Fetch(error) => error.into(),
@@ -122,7 +124,7 @@ impl<'a> MfsDraft<'a> {
         written.inspect_err(|_| self.tree.root = root)
     }
 
-    /// The bytes of all versions of the changed folders, which are in memory.
+    /// The bytes of all versions of the changed directories, which are in memory.
     #[must_use]
     pub fn unstored_bytes(&self) -> usize {
         self.tree.blocks.new_bytes()
@@ -143,7 +145,7 @@ impl<'a> MfsDraft<'a> {
         Ok(WrittenFile { before, after: Box::new(after), ..written.clone() })
     }
 
-    /// Applies a change, whole or not at all.
+    /// Applies a change atomically.
     ///
     /// # Errors
     ///
@@ -261,7 +263,7 @@ impl<'a> MfsDraft<'a> {
         if path.names.is_empty() {
             return Err(MfsError::RootRemoval);
         }
-        // With `force`, an entry goes even if its block is no UnixFS.
+        // With `force`, an entry is removed even if its block isn't UnixFS.
         if force && !self.tree.has(path).await? {
             return Ok(());
         }
@@ -275,7 +277,7 @@ impl<'a> MfsDraft<'a> {
     async fn insert_written(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
-        // Of an emptied file, only the mode and the use of times last.
+        // Truncating a file preserves only its mode, and whether it stores a time.
         let lasting = |file: &MfsStat| (file.metadata.mode, file.metadata.modified.is_some());
         if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;
@@ -287,7 +289,7 @@ impl<'a> MfsDraft<'a> {
         self.tree.set(path, Some(&again.after)).await
     }
 
-    /// Like `file_to_write`, without new folders in the draft.
+    /// Like `file_to_write`, but creates no directories in the draft.
     async fn file_before(&mut self, path: &MfsPath, options: WriteOptions) -> Result<Box<MfsStat>, MfsError> {
         let root = self.tree.root.clone();
         let before = self.file_to_write(path, options).await;
@@ -302,7 +304,7 @@ impl<'a> MfsDraft<'a> {
         if options.parents {
             self.make_directory(&above, true, options.cid_format).await?;
         }
-        // The search for the file tells whether this is a folder, which saves decoding a wide one twice.
+        // The lookup of the file also checks that this is a directory, which avoids decoding a large one twice.
         let (_, dir) = self.tree.trail(&above.names).await?;
         match self.tree.find(path).await? {
             Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
@@ -318,7 +320,7 @@ impl<'a> MfsDraft<'a> {
         }
     }
 
-    /// Checks that a folder can hold an entry at `path`.
+    /// Checks that a directory can hold an entry at `path`.
     async fn directory_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
         let (above, _) = path.split().ok_or(MfsError::Root)?;
         if parents {

@@ -11,38 +11,38 @@ use crate::dag::node::ReadNodeError;
 use crate::fetch::FetchError;
 use crate::mfs::path::MfsPath;
 
-/// A failed read or change of the mutable folders. Clients of Kubo look for the words of the first two variants.
+/// A failed MFS read or change. Kubo's clients match on the messages of the first two variants.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum MfsError {
-    /// The path leads nowhere.
+    /// The path doesn't exist.
     #[error("file does not exist")]
     Absent,
-    /// The destination is taken.
+    /// The destination already exists.
     #[error("directory already has entry by that name")]
     Taken,
-    /// A new folder's path is taken.
+    /// The path for a new directory already exists.
     #[error("file already exists")]
     Exists,
-    /// A folder is needed.
+    /// The path isn't a directory.
     #[error("{0} is not a directory")]
     NoDirectory(MfsPath),
-    /// A file is needed.
+    /// The path isn't a file.
     #[error("{0} was not a file")]
     NoFile(MfsPath),
-    /// A folder was to be removed like a file.
+    /// A directory can't be removed like a file.
     #[error("path is a directory, use -r to remove directories")]
     IsDirectory,
     /// The root has no name.
     #[error("the root can't be moved or replaced; name an entry")]
     Root,
-    /// Other content than a stored folder was to become the root.
+    /// The new root isn't a stored directory.
     #[error("the new root must be a directory, and must not have an identity CID")]
     UnfitRoot,
-    /// The root was to be removed.
+    /// The root can't be removed.
     #[error("cannot delete root")]
     RootRemoval,
-    /// A folder was to be moved below itself.
+    /// A directory can't be moved into itself.
     #[error("{0} can't be moved into itself")]
     IntoItself(MfsPath),
     /// The change would alter an entry, and the draft [only adds](crate::mfs::MfsDraft::adding_only).
@@ -51,7 +51,7 @@ pub enum MfsError {
     /// The file changed during a long write, which needs a [rewrite](crate::mfs::MfsDraft::rewrite).
     #[error("concurrent changes to the file keep conflicting with the write; try again")]
     Overtaken,
-    /// A write begins too far behind the end of its file.
+    /// A write begins too far past the end of its file.
     #[error("the write offset must be at most {bytes_max} bytes past the end of the file")]
     Hole {
         /// The limit.
@@ -72,10 +72,10 @@ pub enum MfsError {
     /// A file is malformed.
     #[error(transparent)]
     File(#[from] ReadFileError),
-    /// A folder is malformed.
+    /// A directory is malformed.
     #[error(transparent)]
     Directory(#[from] ReadDirectoryError),
-    /// A folder can't take the change.
+    /// The change can't be applied to a directory.
     #[error(transparent)]
     Edit(#[from] EditDirectoryError),
 }

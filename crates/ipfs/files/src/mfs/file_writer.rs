@@ -1,7 +1,8 @@
-//! Writes bytes into an existing file, at any offset. Only the blocks that hold the range are made anew, with their ancestors.
+//! Writes bytes into an existing file, at any offset. Only the blocks that hold the range are rebuilt, with their
+//! ancestors.
 //!
-//! Overwritten leaves keep their bounds, and further bytes extend the trickle layout. Both is as in Kubo, so the CIDs are
-//! Kubo's for writes of up to 2 MiB. Beyond that, Kubo's leaves depend on how the upload is cut into packets.
+//! Overwritten leaves keep their boundaries, and further bytes extend the trickle layout. Kubo does the same, so the
+//! CIDs are Kubo's for writes of up to 2 MiB. Beyond that, Kubo's leaves depend on how the upload is cut into packets.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -67,7 +68,7 @@ struct MfsFileWriter<'a> {
     access: &'a dyn BlockAccess,
     sink: BlockSink,
     input: WriteInput<'a>,
-    /// The naming of new blocks.
+    /// The CID format of new blocks.
     cid_format: CidFormat,
     raw_leaves: bool,
     /// Whether the leaves of a gap are raw blocks.
@@ -85,7 +86,7 @@ struct EditedNode {
     cid_format: CidFormat,
 }
 
-/// The bytes to write, behind the zeros of a gap.
+/// The bytes to write, preceded by the zeros of a gap.
 struct WriteInput<'a> {
     pieces: BoxStream<'a, io::Result<Bytes>>,
     at_hand: Bytes,
@@ -113,7 +114,8 @@ impl MfsFileWriter<'_> {
             self.overwrite(&mut root, options.offset, 0).await?;
         }
         if root.codec == Codec::RAW && self.input.has_more().await? {
-            // In Kubo, what comes first behind a raw block is raw too: the gap, or else the bytes.
+            // In Kubo, the first data after a raw block is raw too: the gap if there is one, and otherwise the written
+            // bytes.
             self.raw_leaves |= self.input.zeros == 0;
             self.raw_zeros = true;
             let first = self.close(std::mem::replace(&mut root, self.branch())).await;
@@ -133,7 +135,8 @@ impl MfsFileWriter<'_> {
         }
     }
 
-    /// Drops all bytes. Kubo keeps the first leaf without its bytes, and earlier empty leaves, which all count for the CID.
+    /// Drops all bytes. Kubo keeps the first leaf without its bytes, and earlier empty leaves, which all affect the
+    /// CID.
     fn empty<'s>(&'s mut self, open: &'s mut EditedNode, depth: usize) -> BoxFuture<'s, Result<(), MfsError>> {
         async move {
             let message = &mut open.node.message;
@@ -280,7 +283,7 @@ impl MfsFileWriter<'_> {
         }
         let sum = message.block_sizes.iter().try_fold(open.own_bytes(), |sum, size| sum.checked_add(*size));
         let is_consistent = sum == Some(open.size());
-        // The bound leaves room for all that a write can add.
+        // The size limit leaves headroom for everything that a write can add.
         if !is_consistent || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
             return Err(ReadFileError::Size { cid: cid.clone() }.into());
         }
@@ -327,7 +330,7 @@ impl WriteInput<'_> {
         Ok(true)
     }
 
-    /// The next `most` bytes behind the gap; fewer only at the end.
+    /// The next `most` bytes after the gap; fewer only at the end.
     async fn take(&mut self, most: usize) -> Result<Bytes, MfsError> {
         let mut bytes = BytesMut::new();
         while self.zeros == 0 && bytes.len() < most && self.has_more().await? {
@@ -347,7 +350,7 @@ const LEAF_BYTES: usize = 256 << 10;
 const LEAVES_PER_NODE: usize = 174;
 const SUBTREES_PER_HEIGHT: usize = 4;
 
-/// A file that was emptied more often starts afresh. In Kubo, the root grows for ever.
+/// A file that has been truncated more often than this is rebuilt from scratch. In Kubo, the root grows without limit.
 const EMPTY_LEAVES_MAX: usize = 64;
 
 /// Up to this length, a gap has Kubo's leaves of 4 KiB.

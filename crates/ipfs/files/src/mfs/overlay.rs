@@ -32,7 +32,7 @@ impl<'a> BlockOverlay<'a> {
         self.new.lock().values().map(|block| block.bytes().len()).sum()
     }
 
-    /// Takes the new blocks that `root` leads to. The others were steps on the way.
+    /// Takes the new blocks that `root` leads to. The others belonged to intermediate versions.
     pub(super) fn take_below(&self, root: &Cid) -> Vec<NamedBlock> {
         let mut new = self.new.lock();
         let mut ahead = vec![root.clone()];

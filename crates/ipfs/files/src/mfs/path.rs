@@ -1,4 +1,4 @@
-//! Paths in the mutable folders.
+//! MFS paths.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,11 +10,11 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MfsPath {
     pub(super) names: Vec<Bytes>,
-    /// Whether the text ended with a slash, which makes a destination the folder to put an entry into.
+    /// Whether the text ended with a slash, which makes a destination the directory to put an entry into.
     pub(super) has_slash: bool,
 }
 
-/// Text that is no path in the mutable folders.
+/// Why a text isn't a valid MFS path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ParseMfsPathError {
@@ -24,7 +24,7 @@ pub enum ParseMfsPathError {
     /// The path is relative.
     #[error("paths must start with a leading slash")]
     Relative,
-    /// No file system can have the name.
+    /// A name contains a NUL byte, which no file system allows.
     #[error("a name can't hold the byte 0")]
     Nul,
     /// The path is beyond the limits.
@@ -36,7 +36,7 @@ impl MfsPath {
     /// The path `/`.
     pub const ROOT: Self = Self { names: Vec::new(), has_slash: true };
 
-    /// Reads a path. `..` takes the name before away.
+    /// Parses a path. `..` removes the preceding name.
     ///
     /// # Errors
     ///
@@ -75,13 +75,13 @@ impl MfsPath {
         self.has_slash
     }
 
-    /// The path of an entry of this folder. A change refuses to make an entry whose name no file can have.
+    /// The path of an entry of this directory. A change refuses to make an entry whose name no file can have.
     #[must_use]
     pub fn join(&self, name: Bytes) -> Self {
         Self { names: self.names.iter().cloned().chain([name]).collect(), has_slash: false }
     }
 
-    /// The folder above, and the last name; `None` for the root.
+    /// The parent directory, and the last name; `None` for the root.
     pub(super) fn split(&self) -> Option<(Self, &Bytes)> {
         let (name, above) = self.names.split_last()?;
         Some((Self { names: above.to_vec(), has_slash: false }, name))

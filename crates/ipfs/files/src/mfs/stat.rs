@@ -1,4 +1,4 @@
-//! What the root block of an entry tells.
+//! The information in an entry's root block.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use crate::mfs::cid_format::CidFormat;
 use crate::mfs::error::MfsError;
 use crate::tree::EntryKind;
 
-/// A file, folder or link.
+/// The status of a file, directory or symlink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MfsStat {
@@ -22,7 +22,7 @@ pub struct MfsStat {
     pub cid: Cid,
     /// The kind.
     pub kind: EntryKind,
-    /// Bytes of a file, or of a link's target; 0 for a folder.
+    /// Bytes of a file, or of a link's target; 0 for a directory.
     pub size: u64,
     /// Bytes of the root, and of all blocks below as the root's links claim.
     pub total_size: u64,

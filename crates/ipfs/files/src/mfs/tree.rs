@@ -1,4 +1,5 @@
-//! A root with its new blocks: finds the entry at a path, and replaces that entry up to the root.
+//! An MFS root with its new blocks. Finds the entry at a path, and replaces it by rebuilding the directories up to the
+//! root.
 
 use blockraft_blocks::{Cid, Codec};
 use bytes::Bytes;
@@ -15,14 +16,14 @@ use crate::mfs::overlay::BlockOverlay;
 use crate::mfs::path::MfsPath;
 use crate::mfs::stat::{MfsStat, encode};
 
-/// One version of the mutable folders.
+/// One version of the MFS tree.
 pub(super) struct MfsTree<'a> {
     pub(super) blocks: BlockOverlay<'a>,
     pub(super) root: Cid,
 }
 
 impl<'a> MfsTree<'a> {
-    /// Without a root, the tree is Kubo's empty folder.
+    /// Without a root, the tree is Kubo's empty directory.
     pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
         let blocks = BlockOverlay::on(access);
         let root = root.unwrap_or_else(|| {
@@ -62,7 +63,7 @@ impl<'a> MfsTree<'a> {
         self.set(path, Some(&stat)).await
     }
 
-    /// Adds, replaces or removes the entry at `path`, whose folder has to exist.
+    /// Adds, replaces or removes the entry at `path`, whose directory has to exist.
     pub(super) async fn set(&mut self, path: &MfsPath, content: Option<&MfsStat>) -> Result<(), MfsError> {
         let mut below = content.map(|content| (content.cid.clone(), content.total_size));
         if let Some((above, _)) = path.split() {
@@ -86,7 +87,7 @@ impl<'a> MfsTree<'a> {
         Ok(())
     }
 
-    /// The folders on the way from the root, and the end of the way.
+    /// Resolves a path. Returns the directories along it from the root, and the CID at its end.
     pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), MfsError> {
         let mut dirs = Vec::new();
         let mut end = self.root.clone();

@@ -34,7 +34,7 @@ proptest! {
             let stored = target.count().await;
             let limits = MissingLimits::default();
             match imported {
-                // A cut between two blocks can't be told from the end. The graph tells.
+                // A file that is cut between two blocks looks complete. Only the DAG reveals the truncation.
                 Ok(imported) => {
                     prop_assert_eq!(imported.written.blocks(), stored);
                     let found = missing(&target, &imported.roots, limits).await.unwrap();

@@ -1,4 +1,4 @@
-//! Folders from the disk, and back to the disk.
+//! Directories from the disk, and back to the disk.
 
 use std::fs;
 use std::os::unix::fs::symlink;

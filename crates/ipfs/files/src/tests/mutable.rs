@@ -1,4 +1,4 @@
-//! Writes into the files of mutable folders. `cargo xtask clients` compares the other rules with Kubo.
+//! Writes into MFS files. `cargo xtask clients` compares the other rules with Kubo.
 
 use futures::TryStreamExt;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Adding with a cache, and restoring into a partly written folder.
+//! Adding with a cache, and restoring into a partly written directory.
 
 use std::fs::{self, File, Permissions};
 use std::io::ErrorKind;

@@ -82,5 +82,5 @@ pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(test)
 }
 
-/// Small chunks and nodes: deep graphs from few bytes.
+/// Small chunks and nodes: deep DAGs from few bytes.
 pub(crate) const SMALL: Profile = Profile { chunk_bytes: 5, links_per_node: 3, ..Profile::KUBO_CID_V1 };

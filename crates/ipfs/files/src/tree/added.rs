@@ -1,4 +1,4 @@
-//! The files, links and folders of a finished tree.
+//! The files, links and directories of a finished tree.
 
 use blockraft_blocks::Cid;
 use bytes::Bytes;
@@ -7,17 +7,17 @@ use bytes::Bytes;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AddedTree {
-    /// All files, links and folders. A folder comes after its entries.
+    /// All files, links and directories. A directory comes after its entries.
     pub entries: Vec<AddedEntry>,
-    /// What no folder contains. Pins of these CIDs keep all entries.
+    /// The entries that no directory contains. Pinning these CIDs protects all entries.
     pub roots: Vec<Cid>,
 }
 
-/// A file, link or folder with its CID.
+/// A file, link or directory with its CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AddedEntry {
-    /// Names with `/` between them; empty for the wrapping folder.
+    /// Names with `/` between them; empty for the wrapping directory.
     pub path: Bytes,
     /// The root.
     pub cid: Cid,
@@ -27,12 +27,12 @@ pub struct AddedEntry {
     pub total_size: u64,
 }
 
-/// What a folder can hold.
+/// The kind of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// A file.
     File,
-    /// A folder.
+    /// A directory.
     Directory,
     /// A symbolic link.
     Link,

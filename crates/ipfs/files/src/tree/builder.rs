@@ -1,4 +1,4 @@
-//! Collects files, links and folders by path, and puts the blocks of the folders.
+//! Collects files, links and directories by path, and puts the blocks of the directories.
 
 use std::mem;
 
@@ -15,10 +15,10 @@ use crate::tree::options::TreeOptions;
 use crate::tree::outline::{TreeError, TreeOutline};
 use crate::writing::BlockSink;
 
-/// Makes folders from paths in any order, inside of [`write()`](crate::write()).
+/// Makes directories from paths in any order, inside of [`write()`](crate::write()).
 ///
-/// A path is a row of names with `/` between them, and implies the folders above. Memory holds every path and CID, so a
-/// caller with paths from outside has to bound their number and length.
+/// A path is a sequence of names separated by `/`, and implies its parent directories. Memory holds every path and CID,
+/// so a caller with untrusted paths has to limit their number and length.
 #[derive(Debug)]
 pub struct TreeBuilder<'a> {
     pub(crate) sink: &'a BlockSink,
@@ -37,7 +37,7 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// # Errors
     ///
-    /// [`TreeError`] if a name is unsafe, or a folder has something else at `path`.
+    /// [`TreeError`] if a name is unsafe, or a directory has something else at `path`.
     pub async fn insert_file(&mut self, path: Bytes, file: AddedFile) -> Result<(), TreeError> {
         self.share_thread().await;
         self.outline.insert_leaf(AddedEntry { path, cid: file.cid, kind: EntryKind::File, total_size: file.total_size })
@@ -60,7 +60,8 @@ impl<'a> TreeBuilder<'a> {
         self.outline.insert_leaf(AddedEntry { path, cid, kind: EntryKind::Link, total_size })
     }
 
-    /// Inserts a folder. Repeating the path of a root begins a further root of that name; other repetitions do nothing.
+    /// Inserts a directory. Repeating the path of a root begins a further root of that name; other repetitions do
+    /// nothing.
     ///
     /// # Errors
     ///
@@ -69,7 +70,8 @@ impl<'a> TreeBuilder<'a> {
         self.insert_directory_with(path, Metadata::NONE).await
     }
 
-    /// As [`Self::insert_directory`], with the folder's own mode and time. The options decide whether they are stored.
+    /// As [`Self::insert_directory`], with the directory's own mode and time. The options decide whether they are
+    /// stored.
     ///
     /// # Errors
     ///
@@ -79,19 +81,19 @@ impl<'a> TreeBuilder<'a> {
         self.outline.insert_directory(path, own)
     }
 
-    /// The number of folders so far, with the implied ones.
+    /// The number of directories so far, with the implied ones.
     #[must_use]
     pub const fn directory_count(&self) -> usize {
         self.outline.directory_count()
     }
 
-    /// The bytes of the paths of all folders so far, with the implied ones.
+    /// The bytes of the paths of all directories so far, with the implied ones.
     #[must_use]
     pub const fn directory_path_bytes(&self) -> usize {
         self.outline.directory_path_bytes
     }
 
-    /// Builds all folders. The blocks are stored only when [`write()`](crate::write()) is done.
+    /// Builds all directories. The blocks are stored only when [`write()`](crate::write()) is done.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The choices that shape a tree.
+//! The options that shape a tree.
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
@@ -24,7 +24,8 @@ impl TreeOptions {
         Self::with_unixfs_options(profile.into())
     }
 
-    /// The default options with another recipe. For Kubo's CIDs, modes and times need a profile with dag-pb leaves.
+    /// The default options with other UnixFS options. For Kubo's CIDs, modes and times need a profile with dag-pb
+    /// leaves.
     #[must_use]
     pub fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
         Self { unixfs_options, ..Self::default() }
@@ -37,7 +38,7 @@ impl TreeOptions {
         self
     }
 
-    /// Stores the own mode of each file and folder.
+    /// Stores each file's and directory's own mode.
     #[must_use]
     pub const fn preserve_mode(mut self, preserves_mode: bool) -> Self {
         self.preserves_mode = preserves_mode;
@@ -51,43 +52,43 @@ impl TreeOptions {
         self
     }
 
-    /// Puts one folder around all paths. Otherwise each top-level entry is a root.
+    /// Puts one directory around all paths. Otherwise each top-level entry is a root.
     #[must_use]
     pub const fn wrap(mut self, wrap: bool) -> Self {
         self.wrap = wrap;
         self
     }
 
-    /// Also adds names with a leading dot from folders on the disk.
+    /// Also adds names with a leading dot from directories on the disk.
     #[must_use]
     pub const fn include_hidden(mut self, hidden: bool) -> Self {
         self.hidden = hidden;
         self
     }
 
-    /// Leaves out empty folders other than roots. As in Kubo, a folder that held only empty folders stays.
+    /// Leaves out empty directories other than roots. As in Kubo, a directory that held only empty directories stays.
     #[must_use]
     pub const fn skip_empty_directories(mut self, skip_empty: bool) -> Self {
         self.skip_empty = skip_empty;
         self
     }
 
-    /// Lists files and links in the order of insertion, and then folders by name. The CIDs stay the same.
+    /// Lists files and links in the order of insertion, and then directories by name. The CIDs stay the same.
     ///
-    /// Otherwise top-level entries come in the order of insertion, and the entries of each folder by name.
+    /// Otherwise top-level entries come in the order of insertion, and the entries of each directory by name.
     #[must_use]
     pub const fn list_directories_last(mut self, directories_last: bool) -> Self {
         self.directories_last = directories_last;
         self
     }
 
-    /// The recipe of all entries.
+    /// The UnixFS options for all entries.
     #[must_use]
     pub const fn unixfs_options(&self) -> UnixFsOptions {
         self.unixfs_options
     }
 
-    /// What is stored for an entry whose own mode and time are `own`.
+    /// The metadata to store for an entry whose own mode and time are `own`.
     #[must_use]
     pub fn stored_metadata(&self, own: Metadata) -> Metadata {
         Metadata::new(

@@ -1,4 +1,4 @@
-//! The shape of a tree before its folders have CIDs, and the blocks of those folders.
+//! The shape of a tree before its directories have CIDs, and the blocks of those directories.
 
 use std::collections::BTreeMap;
 use std::{mem, vec};
@@ -13,14 +13,14 @@ use crate::dag::profile::NamedBlock;
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
 
-/// Paths that make no tree.
+/// Why paths don't form a valid tree.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum TreeError {
     /// A name is empty, `.` or `..`, or holds NUL.
     #[error(transparent)]
     Name(#[from] UnsafeName),
-    /// A file or link has the path of a folder.
+    /// A file or link has the path of a directory.
     #[error("{:?} is both a file and a directory", String::from_utf8_lossy(path))]
     FileAndDirectory {
         /// The path.
@@ -32,7 +32,7 @@ pub enum TreeError {
         /// The path.
         path: Bytes,
     },
-    /// A folder can't be sharded.
+    /// A directory can't be sharded.
     #[error(transparent)]
     Directory(#[from] BuildDirectoryError),
 }
@@ -46,7 +46,7 @@ pub(super) struct TreeOutline {
     leaves: Vec<Box<AddedEntry>>,
     /// Begins with [`TOP`].
     directories: Vec<OutlineDirectory>,
-    /// The top-level entries in the order of insertion. Without a wrapping folder, names may repeat.
+    /// The top-level entries in the order of insertion. Without a wrapping directory, names may repeat.
     top_level: Vec<(Bytes, OutlineIndex)>,
     pub(super) directory_path_bytes: usize,
 }
@@ -189,7 +189,7 @@ impl TreeOutline {
         dir == TOP && !self.options.wrap
     }
 
-    /// The folder above `path`, and the last name. Missing folders are made.
+    /// The parent directory of `path`, and the last name. Missing directories are created.
     fn parent_of(&mut self, path: &Bytes) -> Result<(usize, Bytes), TreeError> {
         let mut names = path.split(|byte| *byte == b'/').map(|name| path.slice_ref(name));
         if let Some(name) = names.clone().find(|name| !is_safe_name(name)) {
@@ -230,5 +230,5 @@ impl TreeOutline {
     }
 }
 
-/// The folder around all paths.
+/// The index of the directory that wraps all paths.
 const TOP: usize = 0;

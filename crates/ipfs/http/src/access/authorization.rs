@@ -46,12 +46,12 @@ fn resembles_owners(header: &str) -> bool {
         return secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_hexdigit());
     }
     if let Some(login) = basic(header) {
-        // Only a whole secret shows that a token is an operator's.
+        // Only a complete secret proves that a token is an operator's.
         let has_secret = login.windows(SECRET_DIGITS).any(|digits| digits.iter().all(u8::is_ascii_hexdigit));
         return has_owners_secret(&login) || (is_in_login(&login) && !has_secret);
     }
     let header = header.to_ascii_lowercase();
-    // An unset shell variable leaves only the scheme.
+    // If a client's shell variable was unset, the header contains only the scheme.
     let is_blank =
         header.contains("bearer") && header.split([' ', ':', '"', '\'']).all(|word| matches!(word, "" | "bearer"));
     is_blank || header.contains(PREFIX)
@@ -71,7 +71,7 @@ fn has_owners_secret(text: &[u8]) -> bool {
     secrets.any(|digits| digits.iter().all(u8::is_ascii_hexdigit))
 }
 
-/// The start of every token.
+/// The prefix of every token.
 const PREFIX: &str = "blockraft_";
 
 /// The start of the secret in an owner's token.

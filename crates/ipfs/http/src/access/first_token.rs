@@ -13,7 +13,7 @@ use blockraft_types::Position;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// What a member knows about the first token.
+/// A member's cached knowledge of whether the cluster has ever had a token.
 #[derive(Debug, Default)]
 pub(crate) struct FirstToken {
     /// Never reset: revoking the last token doesn't open the node.
@@ -27,17 +27,18 @@ pub(crate) struct FirstToken {
 /// How up to date the replica must be for a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReplicaFreshness {
-    /// Its current state is enough.
+    /// The replica's current state is enough.
     Local,
-    /// It has caught up within [`LEASE`], if it knows a leader. For responses that begin before all their data is read.
+    /// The replica has caught up within [`LEASE`], if it knows a leader. For responses that begin before all their data
+    /// is read.
     Recent,
-    /// It catches up now, or the check fails.
+    /// The replica catches up now, or the check fails.
     Current,
 }
 
 impl FirstToken {
     pub(super) async fn was_created(&self, node: &Node, freshness: ReplicaFreshness) -> Result<bool, ReadError> {
-        // A token in the replica decides the matter without a quorum.
+        // If the replica has a token, no quorum is needed to decide.
         if self.is_in_replica(node).await? {
             return Ok(true);
         }

@@ -23,14 +23,14 @@ pub(super) struct OpenDirectories<A> {
     suspended: LinkStack,
 }
 
-/// An entry with the access to its blocks, or the error in its place.
+/// An entry with access to its blocks, or an error.
 type ListedEntry<A> = Result<(Entry, EntryAccess<A>), ListError>;
 
 struct OpenDirectory<A> {
-    /// The next entries, and the memory of their roots.
+    /// The prefetched entries. `memory` is reserved for their root blocks.
     ahead: VecDeque<ListedEntry<A>>,
     memory: MemoryReservation,
-    /// The number of entries in the stack, and the error behind them.
+    /// The number of this directory's entries in the stack. `error` is reported after them.
     suspended: u64,
     error: Option<ListError>,
 }
@@ -47,7 +47,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
 
     /// Enters a directory. The current one, if any, must be [suspended](Self::suspend).
     pub(super) fn open(&mut self, access: EntryAccess<A>, cid: Cid) {
-        // A shared name would keep its whole block in memory.
+        // Copy the name, since a slice would keep its whole block in memory.
         let detach = |entry: Entry| Entry { name: Bytes::copy_from_slice(&entry.name), ..entry };
         self.listing = Some(list(access, cid).map_ok(detach).fuse().boxed());
         let memory = MemoryReservation::default();
@@ -78,7 +78,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     /// The next entry of the innermost directory that has one.
     pub(super) async fn next(&mut self) -> Result<Option<ListedEntry<A>>, AccessError> {
         loop {
-            // Inlined and prefetched entries come without a wait.
+            // Inlined and prefetched entries are ready without waiting, so yield to other tasks now and then.
             consume_budget().await;
             let depth = self.directories.len().saturating_sub(1);
             let Some(directory) = self.directories.last_mut() else { return Ok(None) };

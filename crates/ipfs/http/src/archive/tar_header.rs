@@ -1,4 +1,4 @@
-//! The records in front of an entry of a tar archive: name, kind, length, mode and time.
+//! The header records that precede an entry of a tar archive: name, kind, length, mode and time.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -12,12 +12,12 @@ use crate::opened_root::OpenedRoot;
 /// The precision of stored times in an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimePrecision {
-    /// Rounded, for archives that people keep: such times need no further records.
+    /// Rounded to seconds, for archives that people keep: such times need no extension records.
     Seconds,
     Nanoseconds,
 }
 
-/// Makes the heads of one archive.
+/// Builds the entry headers of one archive.
 pub(crate) struct TarHeaderBuilder {
     precision: TimePrecision,
     /// For entries without a stored time.
@@ -61,13 +61,13 @@ impl TarHeaderBuilder {
     }
 }
 
-/// What fills the last record behind `bytes` bytes.
+/// The padding that fills the last record after `bytes` bytes.
 pub(crate) fn padding(bytes: u64) -> Bytes {
     let over = (bytes % RECORD_BYTES as u64) as usize;
     Bytes::from_static(&[0; RECORD_BYTES]).slice(..(RECORD_BYTES - over) % RECORD_BYTES)
 }
 
-/// Adds records that tell more about the next entry than its header can.
+/// Adds extension records, for data about the next entry that doesn't fit into its header.
 fn extend(head: &mut Vec<u8>, kind: EntryType, content: &[u8]) {
     let name: &[u8] = if kind == EntryType::XHeader { b"././@PaxHeader" } else { b"././@LongLink" };
     let mut header = header(kind, name, b"", content.len() as u64);
@@ -103,10 +103,10 @@ fn time_line(time: UnixFsTime) -> String {
 
 pub(crate) const RECORD_BYTES: usize = 512;
 
-/// Longer names stand in an entry of their own.
+/// Longer names are stored in a separate entry.
 const NAME_BYTES_MAX: usize = 100;
 
-/// The eleven octal digits of a header.
+/// The largest time that fits into the eleven octal digits of a header.
 const SECONDS_MAX: u64 = 0o777_7777_7777;
 
 const NANOSECONDS: u32 = 1_000_000_000;

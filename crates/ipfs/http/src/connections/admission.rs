@@ -3,8 +3,9 @@
 //! Every request needs a request slot. A transfer, which is an upload or a response of more than 64 KiB, also needs one
 //! of the fewer transfer slots, so some request slots are always left for small responses.
 //!
-//! If no slot is free, the request ends the longest [`StallTracker`] of at least 20 seconds and takes that slot. Failing that,
-//! it gets status 429. A request without a body first waits briefly for a request slot, since it holds no buffers.
+//! If no slot is free, the request aborts the transfer that has been stalled for longest (see [`StallTracker`]), if
+//! that is at least 20 seconds, and takes its slot. Failing that, it gets status 429. A request without a body first
+//! waits briefly for a request slot, since it holds no buffers.
 
 use std::mem;
 use std::sync::Arc;
@@ -49,18 +50,18 @@ pub(crate) struct RequestSlots {
     requests: FairSlots,
     /// The requests that wait for a slot.
     waiting: FairSlots,
-    /// Those of the requests that are uploads or have a large response.
+    /// The subset of requests that are uploads or have a large response.
     transfers: FairSlots,
-    /// Those of the transfers that [`is_upload`] matches.
+    /// The subset of transfers that [`is_upload`] matches.
     uploads: FairSlots,
-    /// Those of the uploads that belong to owners.
+    /// The subset of uploads that belong to owners.
     imports: FairSlots,
     /// For refused uploads that are being read.
     drains: Semaphore,
 }
 
 /// Refuses requests beyond their client's share of the slots, and counts them. A request ends with the last byte of its
-/// response. The layer belongs inside the one that finds the [`Caller`].
+/// response. This middleware must run after the one that finds the [`Caller`].
 pub(crate) fn bounded(router: Router, slots: &Arc<RequestSlots>) -> Router {
     let slots = Arc::clone(slots);
     router.layer(from_fn(move |request: Request, next: Next| Arc::clone(&slots).serve(request, next)))
@@ -104,7 +105,7 @@ impl RequestSlots {
             return self.refusal();
         };
         let needs_transfer_slot = !is_upload && request.method() != Method::HEAD;
-        // A refusal would hide a finished write.
+        // Refusing the response to a write would hide that the write has completed.
         let may_refuse = !may_write(&request);
         let mut response = next.run(request.map(|body| upload.watch_upload(body))).await;
         let length = length(&response);
@@ -127,7 +128,7 @@ impl RequestSlots {
         self.requests.wait(claim, requests_max).await
     }
 
-    /// Begins with the scarcest slot: a stall that is ended for it frees the others too.
+    /// Takes the scarcest slot first: aborting a stalled transfer for it frees the other slots too.
     fn take_for_upload(&self, claim: &SlotClaim) -> Option<Vec<SlotPermit>> {
         let requests_max = self.requests_max();
         let members = self.served.node.memberships().borrow().membership.members().count();
@@ -157,7 +158,8 @@ fn length(response: &Response) -> Option<u64> {
     response.body().size_hint().exact().or_else(declared)
 }
 
-/// Whether a body of unknown length turns out to be small. Only then is it left intact.
+/// Whether a body of unknown length turns out to be small. If it isn't, the body is left truncated, and must not be
+/// sent.
 async fn ends_soon(body: &mut Body) -> bool {
     let mut rest = BodyStream::new(mem::take(body));
     let mut frames = Vec::new();
@@ -174,7 +176,7 @@ async fn ends_soon(body: &mut Body) -> bool {
         true
     };
     let is_small = timeout(SLOT_TIMEOUT, read).await.unwrap_or(false);
-    // hyper must flush what precedes an error before it sees the error.
+    // hyper must flush the data that precedes an error before it sees the error.
     let replayed = stream::iter(frames).then(|frame| async move {
         yield_now().await;
         frame
@@ -183,7 +185,7 @@ async fn ends_soon(body: &mut Body) -> bool {
     is_small
 }
 
-/// The slots of a port whose buffers take half of the memory budget, if all clients are blocked.
+/// The number of request slots per port whose buffers would take half of the memory budget if all clients were blocked.
 fn affordable(budget_bytes: usize) -> usize {
     (budget_bytes / 2 / REQUEST_BUFFER_BYTES).max(REQUESTS_MIN)
 }
@@ -220,16 +222,18 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
 /// A response of this size usually fits into the buffers of the sockets, so it ends without waiting for its client.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 
-/// The most requests that wait for a slot. One client's share of them and of the slots must leave connections free.
+/// The maximum number of requests that wait for a slot. A client that uses its full share of waiters and of slots must
+/// still leave connections free.
 const WAITING_MAX: usize = 1024;
 
-/// For embedders whose budget is below the minimum of the setting.
+/// The minimum number of request slots, for embedders whose memory budget is below the setting's minimum.
 const REQUESTS_MIN: usize = 64;
 
 /// Lets a client without an owner run 240 uploads on one member, in a cluster of any size, with the usual budget.
 const UPLOADS_MIN: usize = 320;
 
-/// The most refused uploads that are read at a time. Together with the request slots, they must leave connections free.
+/// The maximum number of refused uploads that are read at a time. Together with the request slots, they must leave
+/// connections free.
 const DRAINS_MAX: usize = 128;
 
 #[cfg(test)]
@@ -240,7 +244,7 @@ mod tests {
     use crate::HttpConfig;
     use crate::connections::fair_slots::SlotUsage;
 
-    /// The slots that a client gets while it is alone.
+    /// The number of slots that a client can use while it is the only client.
     fn share(capacity: usize) -> usize {
         (0..=capacity).take_while(|&own| SlotUsage { own, all: own, capacity }.allows_another()).count()
     }

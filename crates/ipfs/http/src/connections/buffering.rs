@@ -1,8 +1,8 @@
-//! Answers that wait in memory until they are whole, where a stream would go wrong.
+//! Buffers responses in memory until they are complete, in the cases where streaming would fail.
 //!
-//! - In HTTP/1.0, the default of nginx, an answer without a length ends with the connection. A broken stream would
+//! - In HTTP/1.0, the default of nginx, a response without a length ends with the connection. A broken stream would
 //!   look complete.
-//! - At the first byte of an answer, nginx stops passing on the upload. Node and proxy would wait for each other.
+//! - At the first byte of a response, nginx stops forwarding the upload. Node and proxy would wait for each other.
 
 use std::net::Ipv4Addr;
 
@@ -27,7 +27,7 @@ use crate::gateway::streamed::streamed;
 use crate::position::may_write;
 use crate::rpc::error::RpcError;
 
-/// The memory for waiting answers.
+/// The memory for buffered responses.
 #[derive(Clone, Debug)]
 pub(crate) struct ResponseBuffers {
     response_bytes_max: usize,
@@ -43,7 +43,7 @@ struct ResponseBuffer {
     overdraft: Option<SlotPermit>,
 }
 
-/// Why a buffer lacks the end of the answer.
+/// Why a buffer doesn't hold the complete response.
 enum TruncationCause {
     Failed(axum::Error),
     TooLong,
@@ -94,12 +94,13 @@ impl ResponseBuffers {
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
             (Err(truncation), RequestEffect::Reads) => return self.refusal(truncation),
-            // The lines tell of finished writes, and of the failure. The missing byte marks the answer as broken.
+            // The buffered lines report the completed writes and the failure. The missing byte marks the response as
+            // broken.
             (Err(TruncationCause::Failed(error)), RequestEffect::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
-            // A refusal would hide finished writes. A later failure is the last line.
+            // An error response would hide completed writes. A later failure is reported in the last line.
             (Err(TruncationCause::TooLong), RequestEffect::Writes) => {
                 Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
             }
@@ -125,18 +126,19 @@ impl ResponseBuffers {
             if buffer.bytes.len() > SHORT_BYTES && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
                     RequestEffect::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
-                    // An upload may take hours, so it must not hold the turn.
+                    // An upload may take hours, so it must not hold the overdraft permit.
                     RequestEffect::Writes if self.budget.used() / 2 < self.budget.total() => {}
                     RequestEffect::Writes => return Err(TruncationCause::TooLong),
                 }
             }
-            // No socket slows the loop down.
+            // No socket applies backpressure to this loop, so yield to other tasks now and then.
             consume_budget().await;
         }
         Ok(())
     }
 
-    /// A stalled response loses its turn as it would lose a request slot, whichever client it belongs to.
+    /// Waits for the overdraft permit. A stalled response loses the permit as it would lose a request slot, whichever
+    /// client it belongs to.
     async fn acquire_overdraft(&self, stall: &StallTracker) -> SlotPermit {
         let client = ClientKey::Address(Ipv4Addr::UNSPECIFIED.into());
         let claim = SlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
@@ -168,8 +170,9 @@ impl AsRef<[u8]> for ResponseBuffer {
     }
 }
 
-/// nginx may add no header. But nginx writes the length of the body before the client's headers, whereas Go, curl and
-/// Python name themselves first. A wrong guess only delays the lines about progress.
+/// Guesses whether a proxy forwarded the request. nginx may add no header, but it writes the body length before the
+/// client's headers, whereas Go, curl and Python send their user agent first. A wrong guess only delays the progress
+/// lines.
 fn is_proxied(headers: &HeaderMap) -> bool {
     let mut behind_length = headers.keys().skip_while(|name| ![CONTENT_LENGTH, TRANSFER_ENCODING].contains(name));
     is_forwarded(headers) || behind_length.any(|name| name == USER_AGENT)
@@ -183,7 +186,7 @@ const ADVICE: &str = "use HTTP/1.1 (in nginx: proxy_http_version 1.1)";
 
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Short responses never wait, so long downloads keep no command from working.
+/// Responses up to this size never wait for memory, so long downloads can't block other commands.
 const SHORT_BYTES: usize = 64 << 10;
 
 #[cfg(test)]

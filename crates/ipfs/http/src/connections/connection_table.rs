@@ -1,8 +1,8 @@
-//! Room for connections. Where none is left, an idle connection gives way to a new one.
+//! Limits the number of connections. At the limit, an idle connection is closed to admit a new one.
 //!
 //! The client with the most connections loses the one that has been idle for longest. So a flood from some addresses
-//! leaves the connections from other addresses alone. A new connection never waits for a request to end: if it can't
-//! get a place, it becomes an overflow connection, which serves one health check or refuses one request.
+//! doesn't affect the connections from other addresses. A new connection never waits for a request to end: if it can't
+//! get a permit, it becomes an overflow connection, which serves one health check or refuses one request.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -29,7 +29,7 @@ pub(crate) struct ConnectionTable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectionKind {
     Regular,
-    /// These count as idle even during their request, so there is always a place for a new one.
+    /// Overflow connections count as idle even during their request, so a new one can always be admitted.
     Overflow,
 }
 
@@ -38,11 +38,11 @@ pub(crate) enum ConnectionKind {
 pub(crate) enum ConnectionAllowance {
     /// One client's share.
     Share,
-    /// All that are free.
+    /// All free connections.
     All,
 }
 
-/// The place of a connection, until the value is dropped.
+/// A connection's slot in the table, released on drop.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     handle: Arc<ConnectionHandle>,
@@ -58,7 +58,7 @@ pub(crate) struct ConnectionHandle {
     shared: Arc<SharedConnections>,
 }
 
-/// A request under way. Its connection doesn't give way.
+/// A request in progress. Its connection can't be evicted.
 #[derive(Debug)]
 pub(crate) struct RunningRequest {
     handle: Arc<ConnectionHandle>,
@@ -71,14 +71,16 @@ struct SharedConnections {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ConnectionState {
-    /// Since the turn. A connection without an entry for the turn was told to leave.
+    /// Idle, with the sequence number of the idle period. If the table has no entry for that number, the connection was
+    /// told to close.
     Idle(u64),
-    /// With this number of requests. The last bytes of an answer may be under way after the last request.
+    /// Busy, with the number of running requests. The last bytes of a response may still be in transit after the last
+    /// request has ended.
     Busy(usize),
     Gone,
 }
 
-/// The end of an idle connection.
+/// The signals for evicting an idle connection: `told` asks it to close, and `gone` confirms that it has.
 #[derive(Debug, Default)]
 struct IdleClose {
     told: Notify,
@@ -98,16 +100,17 @@ struct OpenConnections {
 #[derive(Debug, Default)]
 struct ClientConnections {
     all: usize,
-    /// By turn, so the first has been idle for longest. Each with the time when it became idle.
+    /// The idle connections by sequence number, so the first has been idle for longest. Each has the time when it
+    /// became idle.
     idle: BTreeMap<u64, (Instant, Arc<IdleClose>)>,
 }
 
-/// What a new connection finds.
+/// Whether a new connection can get a slot.
 enum AdmissionOutcome {
     Free,
-    /// The place of an idle connection.
+    /// The slot of an idle connection, once that has closed.
     Behind(Arc<IdleClose>),
-    /// No place that the client may take.
+    /// There is no slot that the client may take.
     Closed,
 }
 
@@ -116,7 +119,7 @@ impl ConnectionTable {
         Self { capacity, kind, shared: Arc::default() }
     }
 
-    /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
+    /// Takes a slot, if necessary after an idle connection has closed. `None` if the client can't have one.
     pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
         let client = client_of(address);
         let kind = self.kind;
@@ -146,7 +149,7 @@ impl ConnectionPermit {
         Arc::clone(&self.handle)
     }
 
-    /// Returns when the connection has to give way to another one.
+    /// Returns when the connection must close to admit another one.
     pub(crate) async fn is_needed(&self) {
         self.handle.idle_close.told.notified().await;
     }
@@ -160,7 +163,7 @@ impl Drop for ConnectionPermit {
         if let ConnectionState::Idle(idle_sequence) = state
             && !taken.wake(*client, idle_sequence)
         {
-            // The place was given away before.
+            // The slot has already been given to a new connection.
             idle_close.gone.notify_one();
         } else {
             taken.leave(*client);
@@ -181,7 +184,7 @@ impl ConnectionHandle {
         }
     }
 
-    /// Begins a request. `None` if the connection has to give way: the request must have no effect.
+    /// Begins a request. `None` if the connection is being evicted: then the request must have no effect.
     pub(crate) fn begin(self: &Arc<Self>) -> Option<RunningRequest> {
         let mut state = self.state.lock();
         *state = match *state {
@@ -195,7 +198,7 @@ impl ConnectionHandle {
         Some(RunningRequest { handle: Arc::clone(self) })
     }
 
-    /// Makes a connection without requests idle. All answers have been sent.
+    /// Marks the connection as idle if it has no requests. Call it when all responses have been sent.
     pub(crate) fn rest(&self) {
         let mut state = self.state.lock();
         if *state == ConnectionState::Busy(0) {
@@ -222,7 +225,7 @@ impl Drop for RunningRequest {
 }
 
 impl OpenConnections {
-    /// Finds a place, and takes the place from an idle connection if need be.
+    /// Finds a slot, and evicts an idle connection if necessary.
     fn try_admit(
         &mut self,
         client: IpAddr,
@@ -262,7 +265,7 @@ impl OpenConnections {
         ConnectionState::Idle(self.idle_sequence)
     }
 
-    /// Whether the connection was idle, and had not been told to leave.
+    /// Marks the connection as no longer idle. Returns whether it was idle, and had not been told to close.
     fn wake(&mut self, client: IpAddr, idle_sequence: u64) -> bool {
         self.clients.get_mut(&client).is_some_and(|connections| connections.idle.remove(&idle_sequence).is_some())
     }
@@ -278,7 +281,8 @@ impl OpenConnections {
     }
 }
 
-/// A client replaces its own connection only after this time, or a burst would close connections before their request.
+/// A client can evict its own connection only after this idle time. Otherwise a burst would close connections before
+/// their first request.
 const OWN_IDLE_MIN: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

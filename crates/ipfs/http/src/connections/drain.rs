@@ -42,7 +42,8 @@ impl ConnectionDrain {
     pub async fn run(&self, time_max: Duration) {
         self.phase.send_replace(DrainPhase::Draining);
         if timeout(time_max, self.phase.closed()).await.is_err() {
-            // Before the node stops: its errors would end a streamed response in a way that many clients take for success.
+            // Cut off before the node stops, because its errors would end a streamed response in a way that many
+            // clients mistake for success.
             self.phase.send_replace(DrainPhase::TimedOut);
             let _threads_are_blocked = timeout(CUT_OFF_TIMEOUT, self.phase.closed()).await;
         }

@@ -23,7 +23,7 @@ pub(crate) struct FairSlots {
 
 #[derive(Debug, Default)]
 struct SlotCounts {
-    /// By the number of the slot.
+    /// The holders by slot number.
     holders: HashMap<u64, SlotClaim>,
     clients: HashMap<ClientKey, usize>,
     last_number: u64,
@@ -35,11 +35,11 @@ struct SlotCounts {
 #[derive(Clone, Debug)]
 pub(crate) struct SlotClaim {
     pub(crate) client: ClientKey,
-    /// Those of its upload and its response. Without any, it never loses its slot.
+    /// The stall trackers of the upload and the response. With `None`, the request never loses its slot.
     pub(crate) stalls: Option<[StallTracker; 2]>,
 }
 
-/// Whose share a request uses. Further tokens or addresses don't enlarge an owner's share.
+/// Identifies the client whose share a request uses. More tokens or addresses don't enlarge an owner's share.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ClientKey {
     Owner(Owner),
@@ -47,7 +47,7 @@ pub(crate) enum ClientKey {
     Address(IpAddr),
 }
 
-/// A slot, until the value is dropped.
+/// A slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct SlotPermit {
     fair_slots: FairSlots,
@@ -70,7 +70,7 @@ impl FairSlots {
         is_free.then(|| self.insert(&mut slots, SlotClaim { client: client.clone(), stalls: None }))
     }
 
-    /// As [`admit`](Self::admit), but if need be ends the longest stall and takes its slot.
+    /// As [`admit`](Self::admit), but if necessary aborts the longest-stalled transfer and takes its slot.
     pub(crate) fn take(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
         let mut slots = self.slots.lock();
         slots.make_space(&claim.client, capacity).then(|| self.insert(&mut slots, claim.clone()))
@@ -104,7 +104,7 @@ impl SlotCounts {
         SlotUsage { own: self.clients.get(client).copied().unwrap_or(0), all: self.holders.len(), capacity }
     }
 
-    /// Whether `client` can have a slot now. A client with its whole share can only replace its own requests.
+    /// Whether `client` can have a slot now. A client that has used up its share can only replace its own requests.
     fn make_space(&mut self, client: &ClientKey, capacity: usize) -> bool {
         let usage = self.usage(client, capacity);
         if usage.allows_another() {
@@ -169,8 +169,8 @@ impl Drop for SlotPermit {
 }
 
 impl SlotUsage {
-    /// Any client may take the first three quarters. The rest is for clients that hold less than a quarter of what is
-    /// free, so only many clients together can use it up.
+    /// Any client may take the first three quarters of the slots. The rest is for clients that hold less than a quarter
+    /// of what is free, so only many clients together can use it up.
     pub(crate) const fn allows_another(self) -> bool {
         !self.is_in_reserve() || 4 * self.own < self.free()
     }
@@ -184,7 +184,7 @@ impl SlotUsage {
     }
 }
 
-/// One address for all that a client may have.
+/// Maps all addresses that one client may have to a single address.
 pub(crate) fn client_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         // Providers give a customer all addresses with the same first 64 bits.

@@ -1,4 +1,4 @@
-//! The time limit for the headers of an HTTP/1.1 request.
+//! The timeout for the headers of an HTTP/1.1 request.
 //!
 //! The timer of hyper also runs between requests, so it serves as the idle timeout. This one starts with a request's
 //! first byte.

@@ -1,4 +1,4 @@
-//! A connection with HTTP/2: many requests at a time, with the bounds of a connection with one.
+//! An HTTP/2 connection: many concurrent requests, with the same limits as an HTTP/1.1 connection.
 
 use std::future::{pending, poll_fn};
 use std::io;
@@ -75,15 +75,15 @@ where
     tokio::select! {
         ended = connection.as_mut() => return ended,
         () = unused(&mut watched, idle_timeout) => {}
-        // Such a client could hold many answers in memory, with a new request now and then.
-        // The client of an overflow connection needs to connect again to get a regular one.
+        // A client that has stalled could hold many responses in memory by sending a new request now and then. The
+        // client of an overflow connection must reconnect to get a regular one.
         _ = stalls.wait_for(|load| load.has_stalled || (is_overflow && load.has_begun)) => {}
         () = drain.begun() => {}
     }
     if !drain.has_begun() && !watched.borrow().has_begun {
         return Ok(());
     }
-    // The client hears that it has to connect again. Requests under way, and the last bytes of answers, get their time.
+    // Tell the client to reconnect. Running requests, and the last bytes of responses, get time to finish.
     connection.as_mut().graceful_shutdown();
     // Only closing the connection frees the buffer of an aborted response.
     let linger_time = if watched.borrow().has_stalled { STALL_GRACE } else { LINGER_TIME };
@@ -117,7 +117,7 @@ async fn idle(load: &mut watch::Receiver<ConnectionLoad>, wait_max: Duration) {
 struct ConnectionLoad {
     running: usize,
     has_begun: bool,
-    /// Whether an answer was given up, since the client took no bytes.
+    /// Whether a response was aborted because the client accepted no bytes.
     has_stalled: bool,
 }
 
@@ -146,10 +146,10 @@ impl Drop for RequestPermit {
     }
 }
 
-/// Passes an answer on, and drops the answer when its stall is ended or times out.
+/// Forwards a response body, and drops it when its stall is aborted or times out.
 ///
-/// While a client takes no bytes, the connection never polls the answer, so only a separate task can notice. The pieces
-/// are short copies: a piece behind a closed window would keep a whole block in memory otherwise.
+/// While a client accepts no bytes, the connection never polls the body, so only a separate task can notice. The pieces
+/// are short copies, because a slice that waits for the flow-control window would keep a whole block in memory.
 fn forward(mut body: Body, permit: RequestPermit, stall: StallTracker) -> Body {
     if body.is_end_stream() {
         return body;
@@ -201,10 +201,10 @@ fn forward(mut body: Body, permit: RequestPermit, stall: StallTracker) -> Body {
     Body::new(ForwardedBody { pieces: receiver, hint })
 }
 
-/// An answer from a task. `None` is the end: without it the answer was cut off.
+/// A response body that a task forwards. `None` marks the end: without it, the response was cut off.
 struct ForwardedBody {
     pieces: mpsc::Receiver<Option<Result<Frame<Bytes>, axum::Error>>>,
-    /// Valid in front of the first piece, where the length is told.
+    /// Valid only before the first piece, which is when the length is sent.
     hint: SizeHint,
 }
 
@@ -229,7 +229,7 @@ impl HttpBody for ForwardedBody {
 /// The time for the last bytes of responses on a connection that is closing.
 const LINGER_TIME: Duration = Duration::from_secs(60);
 
-/// The most requests of a connection at a time.
+/// The maximum number of concurrent requests on a connection.
 const STREAMS_MAX: u32 = 64;
 
 /// Bytes of a request that may arrive before a command takes them.
@@ -238,5 +238,5 @@ const STREAM_WINDOW: u32 = STREAM_BUFFER_BYTES as u32;
 /// Streams that wait for memory must not use up the window of the streams that hold it.
 const CONNECTION_WINDOW: u32 = STREAMS_MAX * STREAM_WINDOW;
 
-/// The longest piece of an answer.
+/// The longest piece of a response.
 const PIECE_BYTES: usize = 32 << 10;

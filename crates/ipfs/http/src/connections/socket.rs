@@ -25,11 +25,11 @@ pub(crate) struct ClientSocket {
     limits_unsent_bytes: bool,
     /// The next attempt of a blocked write.
     retry: Option<Pin<Box<Sleep>>>,
-    /// The time limit for the client's last bytes, once our half is closed.
+    /// The timeout for the client's last bytes, once our half is closed.
     lingering: Option<Pin<Box<Sleep>>>,
 }
 
-/// What a socket shares with its HTTP/1.1 requests.
+/// The state that a socket shares with its HTTP/1.1 requests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SocketWriteState {
     pub(crate) stall: StallTracker,
@@ -116,13 +116,13 @@ impl AsyncWrite for ClientSocket {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // All that was written before has left the buffers above.
+        // A flush means that the layers above have written out all their buffered data.
         self.handle.rest();
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
-    /// Closes our half, and discards input until the client closes too. A socket that is closed with unread bytes resets
-    /// the connection, and a client that is still uploading would see a broken pipe instead of the answer.
+    /// Closes our half, and discards input until the client closes too. A socket that is closed with unread bytes
+    /// resets the connection, and a client that is still uploading would see a broken pipe instead of the response.
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Self { stream, lingering, .. } = self.get_mut();
         if lingering.is_none() {

@@ -1,4 +1,4 @@
-//! Measures how long a client has kept the node waiting, and ends that wait when its slot is needed.
+//! Measures how long a client has kept the node waiting, and aborts that wait when the client's slot is needed.
 //!
 //! A stall is the time that the node has waited for a client to send or accept bytes since the last [`PROGRESS_BYTES`].
 //! The time that the node itself needs doesn't count.
@@ -24,13 +24,13 @@ pub(crate) struct StallTracker(Arc<Mutex<StallState>>);
 struct StallState {
     /// The start of the current wait, and the task that waits.
     waiting: Option<(Instant, Waker)>,
-    /// The earlier waits, and the bytes, since the last progress.
+    /// The time of the earlier waits, and the bytes transferred, since the last progress.
     waited: Duration,
     bytes: usize,
     is_ended: bool,
 }
 
-/// The error of a transfer whose stall was ended.
+/// The error of a transfer that was aborted because it stalled.
 #[derive(Debug, Error)]
 #[error("the client stalled for too long")]
 pub(crate) struct StallError;
@@ -69,7 +69,8 @@ impl StallTracker {
         if body.is_end_stream() { body } else { Body::new(StallTrackedBody { body, stall: self.clone() }) }
     }
 
-    /// Zero unless the node is waiting now. An ended stall is the longest of all.
+    /// How long the stall has lasted. Zero unless the node is waiting now. An aborted stall counts as the longest of
+    /// all.
     pub(crate) fn duration(&self, now: Instant) -> Duration {
         let state = self.0.lock();
         if state.is_ended {

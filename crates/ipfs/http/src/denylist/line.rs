@@ -13,7 +13,7 @@ pub(super) struct RuleLine<'a> {
     pub(super) is_ignored: bool,
     /// The value of the hint `gateway_status`.
     pub(super) status: Option<&'a str>,
-    /// The text behind the first word, if that text may be the rest of a name with spaces.
+    /// The text after the first word, if that text may be the rest of a name with spaces.
     tail: &'a str,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct RuleLine<'a> {
 pub(super) enum PathScope {
     /// The path alone.
     Exact,
-    /// All paths with the same beginning.
+    /// All paths with this prefix.
     Beginning,
 }
 
@@ -66,7 +66,7 @@ impl<'a> RuleLine<'a> {
         if self.is_ignored {
             readings.clear();
         } else if !self.is_exception {
-            // Kubo decodes the path like a query string, and takes even an encoded `*` for all paths.
+            // Kubo decodes the path like a query string, and treats even an encoded `*` as a wildcard.
             if path.contains('+') {
                 readings.extend(reading(&path.replace('+', " ")));
             }
@@ -87,7 +87,7 @@ impl<'a> RuleLine<'a> {
     }
 }
 
-/// A path in the form that the gateway gives to the paths of requests.
+/// Normalises a rule's path in the same way as the gateway normalises request paths.
 fn reading(text: &str) -> Option<(Vec<u8>, PathScope)> {
     let (text, scope) = text.strip_suffix('*').map_or((text, PathScope::Exact), |text| (text, PathScope::Beginning));
     if text.contains('*') {
@@ -133,7 +133,7 @@ fn is_hint(word: &str) -> bool {
     })
 }
 
-/// The value of the last hint about the status, behind a rule or in a line of the header.
+/// The value of the last `gateway_status` hint, after a rule or in a header line.
 pub(super) fn status_hint(text: &str) -> Option<&str> {
     let (_, behind) = text.rsplit_once(STATUS_KEY).filter(|_| !text.trim_start().starts_with('#'))?;
     behind.split(|letter: char| !letter.is_ascii_alphanumeric()).find(|word| !word.is_empty())
@@ -141,5 +141,5 @@ pub(super) fn status_hint(text: &str) -> Option<&str> {
 
 const STATUS_KEY: &str = "gateway_status";
 
-/// Each word of a tail makes a further path.
+/// The text after a rule's first word is limited, because each word adds another path to deny.
 const TAIL_BYTES_MAX: usize = 1_024;

@@ -25,7 +25,7 @@ impl<T> RuleTable<T> {
         self.with_key(key(&hash))
     }
 
-    /// Each rule that no equal rule overrides, with the last equal rule of `other`.
+    /// Pairs each rule that no equal rule overrides with the last equal rule of `other`.
     pub(super) fn paired_with(&self, other: &Self) -> impl Iterator<Item = (RuleNumber, Option<RuleNumber>)>
     where
         T: PartialEq,

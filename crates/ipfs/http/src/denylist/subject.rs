@@ -1,4 +1,4 @@
-//! The start of a path in a denylist, independent of its spelling.
+//! The block, key or domain at the start of a denylist path, independent of its encoding.
 
 use blockraft_blocks::{Cid, CidTarget, Codec, HashCode, Multihash};
 use blockraft_files::dag::dag_jose;
@@ -45,10 +45,11 @@ impl RuleSubject {
         Multihash::of(HashCode::Sha2_256, &[&[kind][..], &bytes.len().to_le_bytes(), bytes, path].concat())
     }
 
-    /// The texts whose hashes stand for a path in a list.
+    /// The texts whose hashes a list may use to denote a path.
     pub(super) fn hashed_texts(&self, path: &[u8]) -> Vec<Vec<u8>> {
         let cid = |codec, multihash: &[u8]| multibase::encode(Base::Base32Lower, cid_bytes(codec, multihash));
-        // Older lists hash a CIDv1 with its codec, and a slash in any case. Every other codec leads to the same bytes.
+        // Legacy lists hash a CIDv1, including its codec, and always a slash. Any other codec would address the same
+        // bytes, so several are tried.
         let (modern, legacy) = match self {
             Self::Block(multihash, own) => {
                 let codecs = CODECS.into_iter().filter(|codec| codec != own).chain([*own]);

@@ -19,7 +19,7 @@ use crate::gateway::range::{announce, part};
 use crate::gateway::request::{BodyMode, GatewayRequest};
 use crate::gateway::streamed::streamed;
 
-/// The block at the end of the path, for clients with verification.
+/// The block at the end of the path, for clients that verify it.
 pub(crate) async fn raw(
     access: &PublicBlocks,
     gateway_request: &GatewayRequest,
@@ -58,7 +58,7 @@ pub(crate) async fn value(
     send(access, gateway_request, cid, headers).await
 }
 
-/// The refusal of a path to a value inside of a block.
+/// The error for a path that ends at a value inside a block.
 pub(crate) fn part_of_a_block(cid: &Cid) -> GatewayError {
     let text = format!("the path ends at a value inside of {cid}, and only whole blocks are served; ask for car");
     GatewayError::new(StatusCode::NOT_IMPLEMENTED, text)
@@ -87,7 +87,7 @@ async fn send(
         return Ok(headers.finish(status, Body::from(part(&read(access, cid).await?, range))));
     };
     let mut pieces = download(access.clone(), Cid::v1(Codec::RAW, *name), range);
-    // A status can report a failure only before the first byte.
+    // Read the first piece now, because the status can report a failure only before the first byte is sent.
     let first = pieces.try_next().await?.unwrap_or_default();
     Ok(headers.finish(status, streamed(stream::iter([Ok(first)]).chain(pieces))))
 }

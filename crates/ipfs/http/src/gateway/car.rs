@@ -67,7 +67,7 @@ pub(crate) async fn car(
 ) -> Result<Response, GatewayError> {
     let CarFormat { scope, repeats } = form;
     let end = &traversal.end;
-    // Status 404 is possible only in front of the first byte.
+    // Status 404 is possible only before the first byte is sent.
     length(access, end).await?;
     let dups = if repeats == CarRepeats::Sent { "y" } else { "n" };
     let choice = format!("{} {scope:?} {dups}", gateway_request.path);
@@ -105,7 +105,8 @@ pub(crate) async fn car(
         Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarFault::from).boxed(),
         None => all(access.clone(), vec![end.clone()], repeats),
     };
-    // The check of the length has read no bytes, and a status can tell of a failing bucket only in front of the first byte.
+    // The length check read no bytes, and the status can report a failing bucket only before the first byte is sent. So
+    // read the first block now.
     let mut below = below.fuse();
     let first = below.next().await;
     if let Some(refusal) = first.as_ref().and_then(|first| GatewayError::of_bucket(first.as_ref().err()?.access()?)) {
@@ -152,7 +153,7 @@ fn file(
     let mut sent = CidMap::new(&access.memory_budget());
     let pieces = blocks.map(move |block| {
         let (cid, block) = block?;
-        // A hostile graph of 100 blocks can have 2^50 paths.
+        // A malicious DAG of 100 blocks can have 2^50 paths.
         met += 1;
         if met > BLOCKS_MAX {
             return Err(CarFault::TooMany);
@@ -170,8 +171,9 @@ fn file(
     stream::once(async { Ok(header) }).chain(pieces).boxed()
 }
 
-/// The most blocks on the way through a graph, repeated ones included: a terabyte in usual chunks.
+/// The maximum number of blocks visited in a DAG, including repeats: a terabyte with the usual chunk size.
 const BLOCKS_MAX: usize = 4 << 20;
 
-/// The most links on the way, if repeated blocks are sent. Identity CIDs take time too, and count as no blocks.
+/// The maximum number of links followed if repeated blocks are sent. Identity CIDs take time too, but don't count as
+/// blocks.
 const LINKS_MAX: u64 = 4 * BLOCKS_MAX as u64;

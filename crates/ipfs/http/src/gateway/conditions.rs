@@ -8,7 +8,7 @@ use headers::{ETag, Header, IfMatch, IfNoneMatch, IfRange};
 
 use crate::gateway::headers::ResponseHeaders;
 
-/// The status in place of the content, if a condition of the request doesn't hold for the answer.
+/// The status to send instead of the content, if a precondition of the request doesn't hold for the response.
 pub(crate) fn unmet(request: &HeaderMap, response: &ResponseHeaders) -> Option<StatusCode> {
     let etag = response.get(&header::ETAG).unwrap_or_default();
     let is_newer_than = |name| Some(date(request, name)? < modified(response)?);
@@ -28,7 +28,7 @@ pub(crate) fn unmet(request: &HeaderMap, response: &ResponseHeaders) -> Option<S
     is_current.then_some(StatusCode::NOT_MODIFIED)
 }
 
-/// Whether a part of the answer fits the parts that the client has.
+/// Whether a range of this response matches the parts that the client already has (`If-Range`).
 pub(crate) fn allows_range(request: &HeaderMap, response: &ResponseHeaders) -> bool {
     let etag = response.get(&header::ETAG).unwrap_or_default();
     // `IfRange` would accept any later date, but RFC 9110 demands an equal one.

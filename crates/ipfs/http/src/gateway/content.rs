@@ -129,7 +129,7 @@ async fn file(
         None if name == INDEX => "text/html".to_owned(),
         None => match beginning(&file).await {
             Ok(beginning) => by_bytes(&beginning, file.bytes),
-            // A later part of a file needs no block in front of it.
+            // A range that starts later in the file must not fail because the first block is absent.
             Err(refusal) if refusal.status == StatusCode::NOT_FOUND && range.start > 0 => UNKNOWN.to_owned(),
             Err(refusal) => return Err(refusal),
         },
@@ -140,13 +140,13 @@ async fn file(
         return Ok(headers.finish(status, Body::empty()));
     }
     let mut pieces = file.access.download(file.cid, range);
-    // A status can tell of a fault only in front of the first byte.
+    // Read the first piece now, because the status can report an error only before the first byte is sent.
     let first = pieces.try_next().await?.unwrap_or_default();
     let pieces = stream::once(async { Ok(first) }).chain(pieces);
     Ok(headers.finish(status, streamed(pieces)))
 }
 
-/// The first bytes of a file, up to the first absent block behind the first byte.
+/// The first bytes of a file, up to the first absent block after the first byte.
 async fn beginning(file: &PublicFile) -> Result<Vec<u8>, GatewayError> {
     let mut pieces = cat(file.access.clone(), file.cid.clone(), 0..BEGINNING_BYTES);
     let mut beginning = Vec::new();
@@ -160,7 +160,7 @@ async fn beginning(file: &PublicFile) -> Result<Vec<u8>, GatewayError> {
     Ok(beginning)
 }
 
-/// The target as text. No link is followed.
+/// Responds with the link's target as text. The link isn't followed.
 fn symlink(gateway_request: &GatewayRequest, mut headers: ResponseHeaders, target: &Bytes, name: &str) -> Response {
     if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return headers.unmet(status);

@@ -18,12 +18,12 @@ use tokio::time::Instant;
 use crate::gateway::error::GatewayError;
 use crate::gateway::format::EntityBytes;
 
-/// The reader of an entity: names the needed blocks.
+/// Reads an entity (a file or directory), and reports which blocks it needs.
 #[derive(Debug)]
 pub(crate) enum EntityReader {
     File(FileReader),
     Directory(Listing),
-    /// The root alone: a symlink, or no UnixFS.
+    /// Only the root block: a symlink, or data that isn't UnixFS.
     Block,
 }
 
@@ -102,15 +102,15 @@ pub(crate) fn blocks<A: BlockAccess + 'static>(
 
 struct EntityBlocks<A> {
     access: A,
-    /// The root of an entity with a single block, until sent.
+    /// The root of a single-block entity, until it is sent.
     root: Option<Cid>,
     entity: EntityReader,
-    /// The blocks of the last request.
+    /// The blocks that the last batch read returned.
     ahead: HashMap<Multihash, Block>,
     memory: MemoryReservation,
-    /// How many more requests have a single block, because the client was slow.
+    /// How many more reads fetch only one block, because the client was slow.
     slow_reads: usize,
-    /// Reported behind the block that caused it.
+    /// Reported after the block that caused it.
     failure: Option<EntityError>,
 }
 
@@ -122,7 +122,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
     }
 
     async fn next(&mut self) -> Result<Option<(Cid, Block)>, EntityError> {
-        // Cached blocks come without a wait: a long run of repeated blocks would block the thread.
+        // Cached blocks are ready without waiting, so a long run of repeated blocks would block the thread.
         consume_budget().await;
         if let Some(error) = self.failure.take() {
             return Err(error);
@@ -144,7 +144,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
             self.memory = budget.reserve(wanted.len() * BLOCK_BYTES).await;
             self.fetch(name, &wanted).await.map_err(FetchError::from)?;
             self.memory.resize(self.ahead.values().map(|block| block.bytes().len()).sum());
-            // With more blocks ahead, a reader takes a repeated block for several places at once.
+            // With a longer look-ahead, the reader would use a repeated block for several positions at once.
             self.look_ahead(1);
         }
         let block = self.ahead.get(&name).ok_or_else(absent)?.clone();
@@ -153,7 +153,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
             EntityReader::Directory(listing) => listing.give(&block),
             EntityReader::Block => {}
         }
-        // The reader would keep the block in memory until its next step.
+        // Advance the reader now, or it would keep the block in memory until its next step.
         self.failure = self.needed(1).err();
         Ok(Some((cid, block)))
     }
@@ -166,7 +166,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
         Ok(())
     }
 
-    /// The next blocks that the reader needs, `most` at most, and none at the end.
+    /// Up to `most` of the next blocks that the reader needs; empty at the end.
     fn needed(&mut self, most: usize) -> Result<Vec<Cid>, EntityError> {
         self.look_ahead(most);
         loop {
@@ -196,7 +196,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
     }
 }
 
-/// The most blocks of a request.
+/// The maximum number of blocks in one batch read.
 const BLOCKS_AHEAD: usize = 16;
 
 /// The expected length of a block.

@@ -1,4 +1,4 @@
-//! Requests without content as the answer.
+//! The gateway's error responses.
 
 use std::error::Error;
 use std::fmt::Write;
@@ -12,7 +12,7 @@ use crate::active_denylist::DenylistMatch;
 use crate::denylist::DenialReason;
 use crate::gateway::public_blocks::{DeniedBlock, UnsharedBlock};
 
-/// A status, and a text for people.
+/// An HTTP status, and a human-readable message.
 #[derive(Debug)]
 pub(crate) struct GatewayError {
     pub(crate) status: StatusCode,
@@ -46,7 +46,7 @@ impl GatewayError {
         self.cause != GatewayErrorCause::Other
     }
 
-    /// The refusal for a block that exists only in a failing bucket, if that is the error.
+    /// The error response for a block that exists only in a failing bucket, if that is the error.
     ///
     /// The text leaves out the failure, which may name the bucket's address.
     pub(crate) fn of_bucket(error: &AccessError) -> Option<Self> {
@@ -56,12 +56,12 @@ impl GatewayError {
         Some(Self { cause: GatewayErrorCause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
     }
 
-    /// The one refusal for all content that isn't public, whether stored or not.
+    /// The same error for all content that isn't public, whether stored or not.
     pub(crate) fn unshared() -> Self {
         Self::of(StatusCode::UNAUTHORIZED, &UnsharedBlock)
     }
 
-    /// A refusal of content on a denylist. It names the list, because an exception works only there.
+    /// The error for content on a denylist. It names the list, because an exception works only there.
     pub(crate) fn denied(denial: &DenylistMatch) -> Self {
         let (status, text) = match denial.reason {
             DenialReason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
@@ -78,7 +78,7 @@ impl GatewayError {
         Self::new(status, format!("{text}\ndenied by {list}"))
     }
 
-    /// A refusal with the text of an error and of the causes.
+    /// An error response with the message of `error` and of its causes.
     pub(crate) fn of(status: StatusCode, error: &dyn Error) -> Self {
         let mut text = error.to_string();
         let mut cause = error.source();

@@ -1,4 +1,4 @@
-//! The answer to a path that a web site lacks, by the site's `_redirects` file.
+//! Applies a web site's `_redirects` file to a path that the site doesn't have.
 
 use axum::http::{StatusCode, header};
 use axum::response::Response;
@@ -17,12 +17,12 @@ use crate::gateway::query::GatewayQuery;
 use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, RedirectRules, RedirectTarget};
 use crate::gateway::request::GatewayRequest;
 
-/// What a rule demands.
+/// The action that a matching rule requires.
 #[derive(Debug)]
 pub(crate) enum RedirectAction {
-    /// This answer.
+    /// Send this redirect.
     Redirect(Response),
-    /// The answer to the changed request, with this status in place of 200.
+    /// Serve the rewritten request, with this status instead of 200.
     Page(StatusCode),
 }
 
@@ -53,7 +53,7 @@ pub(crate) async fn fallback(
     }
     gateway_request.path = site.page(&destination).await?;
     if status != StatusCode::OK {
-        // Ranges, conditions and names for downloads were meant for the absent content.
+        // Ranges, conditions and download file names were meant for the absent content.
         let conditions =
             [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE, header::IF_UNMODIFIED_SINCE];
         for name in conditions.into_iter().chain([header::RANGE]) {

@@ -1,4 +1,4 @@
-//! The form of an answer, chosen by the query or the header `Accept`.
+//! The format of a response, chosen by the query or the `Accept` header.
 
 use axum::http::{HeaderMap, StatusCode, header};
 use blockraft_blocks::Codec;
@@ -6,7 +6,7 @@ use blockraft_blocks::Codec;
 use crate::gateway::error::GatewayError;
 use crate::gateway::query::GatewayQuery;
 
-/// What the client wants to have of the block, file or directory at the end of a path.
+/// The format in which the client wants the block, file or directory at the end of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ResponseFormat {
     /// The bytes of the block.
@@ -15,7 +15,7 @@ pub(crate) enum ResponseFormat {
     Car(CarFormat),
     /// Files and directories in a tar archive.
     Tar,
-    /// The bytes of the block, provided that the block is of a codec.
+    /// The bytes of the block, provided that the block has a matching codec.
     Value(ValueFormat),
     /// Whatever the content is: a file or a directory.
     Content,
@@ -33,7 +33,7 @@ pub(crate) struct CarFormat {
 pub(crate) enum DagScope {
     /// The block at the end of the path alone.
     Block,
-    /// What reading a file, or listing a directory, takes.
+    /// The blocks needed to read a file, or to list a directory.
     Entity(EntityBytes),
     /// Everything.
     All,
@@ -47,14 +47,14 @@ pub(crate) struct EntityBytes {
     pub(crate) last: Option<i64>,
 }
 
-/// Whether a block comes again for each link.
+/// Whether a block is sent again for each link to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CarRepeats {
     Sent,
     LeftOut,
 }
 
-/// A form of blocks with a value.
+/// A response format for blocks that hold a value, such as dag-json.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ValueFormat {
     pub(crate) name: &'static str,
@@ -62,11 +62,11 @@ pub(crate) struct ValueFormat {
     pub(crate) codecs: &'static [Codec],
 }
 
-/// A form with the place of the choice.
+/// A response format, and whether the query or the header chose it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ChosenFormat {
     pub(crate) form: ResponseFormat,
-    /// The parameters that would choose the same form in the query, if the query doesn't.
+    /// The parameters that would choose the same format in the query, if the query doesn't.
     pub(crate) missing_in_query: Option<Vec<(&'static str, String)>>,
 }
 
@@ -74,7 +74,7 @@ impl ChosenFormat {
     /// Content as it is.
     pub(crate) const CONTENT: Self = Self { form: ResponseFormat::Content, missing_in_query: None };
 
-    /// Chooses the form. The query wins over the header.
+    /// Chooses the format. The query wins over the header.
     pub(crate) fn read(query: &GatewayQuery, headers: &HeaderMap) -> Result<Self, GatewayError> {
         let accepted = accepted(headers);
         let (name, is_in_query) = match (query.filled("format"), &accepted) {
@@ -169,7 +169,7 @@ impl EntityBytes {
     }
 }
 
-/// The first known form in the header, under the names that the query has.
+/// The first known format in the `Accept` header, expressed as query parameters.
 struct AcceptedFormat {
     format: &'static str,
     parameters: Vec<(&'static str, String)>,
@@ -202,7 +202,7 @@ fn accepted(headers: &HeaderMap) -> Option<AcceptedFormat> {
 }
 
 impl ValueFormat {
-    /// The form of blocks of `codec`, if they hold a value.
+    /// The format of blocks of `codec`, if they hold a value.
     pub(crate) fn of(codec: Codec) -> Option<Self> {
         VALUE_FORMS.into_iter().find(|form| form.codecs.first() == Some(&codec))
     }
@@ -212,13 +212,13 @@ impl ValueFormat {
         self.name.ends_with("json")
     }
 
-    /// Whether files can have the media type too.
+    /// Whether this is plain JSON or CBOR, whose media types UnixFS files can have too.
     pub(crate) fn is_common(&self) -> bool {
         matches!(self.name, "json" | "cbor")
     }
 }
 
-/// The forms of blocks with a value. The first codec is the form's own.
+/// The formats for blocks that hold a value. The first codec is the format's own.
 const VALUE_FORMS: [ValueFormat; 4] = [
     ValueFormat { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
     ValueFormat { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },

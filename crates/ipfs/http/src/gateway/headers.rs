@@ -1,4 +1,4 @@
-//! Headers of answers, the same for all forms of content.
+//! Response headers, the same for all formats.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -12,12 +12,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use crate::gateway::path_traversal::PathTraversal;
 use crate::gateway::request::GatewayRequest;
 
-/// The headers of an answer under way.
+/// The headers of a response that is being built.
 #[derive(Debug)]
 pub(crate) struct ResponseHeaders(HeaderMap);
 
 impl ResponseHeaders {
-    /// Names the path, the roots on the way, and the version of the answer.
+    /// Starts with the headers for the path, the CIDs along the path, and the `ETag`.
     pub(crate) fn begin(gateway_request: &GatewayRequest, traversal: &PathTraversal, etag: &str) -> Self {
         let mut headers = Self(HeaderMap::new());
         let roots: Vec<String> = traversal.roots.iter().map(Cid::to_string).collect();
@@ -50,7 +50,7 @@ impl ResponseHeaders {
         self.0.remove(name);
     }
 
-    /// Names a stored time, if it lies after the start of 1970 and has a year of four digits.
+    /// Sets `Last-Modified` to a stored time, if it is after the start of 1970 and has a four-digit year.
     pub(crate) fn set_modified(&mut self, time: Option<UnixFsTime>) {
         if let Some(seconds @ 1..YEAR_10000) = time.and_then(|time| u64::try_from(time.seconds).ok()) {
             self.set(header::LAST_MODIFIED, &httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(seconds)));
@@ -84,7 +84,7 @@ impl ResponseHeaders {
         response
     }
 
-    /// The answer to a request with a condition that doesn't hold.
+    /// The response to a request whose precondition doesn't hold.
     pub(crate) fn unmet(mut self, status: StatusCode) -> Response {
         self.remove(&header::CONTENT_TYPE);
         self.remove(&header::LAST_MODIFIED);
@@ -100,7 +100,7 @@ pub(crate) fn is_download(gateway_request: &GatewayRequest) -> bool {
     gateway_request.query.get("download") == Some("true")
 }
 
-/// The value of `Content-Disposition`, with a file name of any letters.
+/// The value of `Content-Disposition`, with a file name that may contain any characters.
 pub(crate) fn disposition(treatment: &str, name: &str) -> String {
     let plain = |letter: char| matches!(letter, ' '..='~') && !matches!(letter, '"' | '\\');
     let ascii: String = name.chars().map(|letter| if plain(letter) { letter } else { '_' }).collect();

@@ -17,8 +17,8 @@ use crate::handler_state::HandlerState;
 use crate::health::is_check;
 use crate::hosts::HostTarget;
 
-/// Passes health checks to `checks`, and all other requests to `gateway`. The checks so need no token, take no slot of a
-/// user, and don't wait for the cluster's settings.
+/// Passes health checks to `checks`, and all other requests to `gateway`. So the checks need no token, take no user
+/// request slot, and don't wait for the cluster's settings.
 pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<HandlerState>) -> Router {
     gateway.layer(from_fn_with_state((Arc::clone(served), checks), dispatch))
 }

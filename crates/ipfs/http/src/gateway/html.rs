@@ -1,4 +1,4 @@
-//! What the pages that the gateway writes have in common: headers, frame and links.
+//! The common parts of the gateway's HTML pages: headers, frame and links.
 
 use std::fmt::Write;
 
@@ -13,14 +13,14 @@ use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::path_traversal::PathTraversal;
 use crate::gateway::request::{GatewayRequest, PathRoot};
 
-/// The headers of a page. `kind` tells its version from those of other answers for the same content.
+/// The headers of a page. `kind` distinguishes its `ETag` from those of other responses for the same content.
 pub(crate) fn page_headers(gateway_request: &GatewayRequest, traversal: &PathTraversal, kind: &str) -> ResponseHeaders {
     let mut headers = ResponseHeaders::begin(
         gateway_request,
         traversal,
         &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), traversal.end),
     );
-    // Another release may write another page.
+    // Another release may generate a different page.
     headers.set(header::CACHE_CONTROL, "public, max-age=604800, stale-while-revalidate=2678400");
     headers.set(header::CONTENT_TYPE, "text/html");
     headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
@@ -34,13 +34,13 @@ pub(crate) fn add_slash(gateway_request: &GatewayRequest) -> Response {
     (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, directory(gateway_request) + &query)]).into_response()
 }
 
-/// The client's path with one slash at each end. Two slashes in front would name another host.
+/// The client's path with one slash at each end. Two leading slashes would name another host.
 pub(crate) fn directory(gateway_request: &GatewayRequest) -> String {
     let names = gateway_request.spelled.split('/').filter(|name| !name.is_empty());
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
 }
 
-/// What stands in front of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
+/// The prefix of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
 pub(crate) fn gateway(gateway_request: &GatewayRequest) -> Option<String> {
     let root =
         gateway_request.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
@@ -85,7 +85,7 @@ pub(crate) fn visible(text: &str) -> String {
     escape(&escaped(text).to_string())
 }
 
-/// Text without a meaning in HTML, between tags and in attributes.
+/// Escapes text for use in HTML, between tags and in attributes.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {

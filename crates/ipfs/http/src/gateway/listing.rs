@@ -29,7 +29,7 @@ pub(crate) async fn listing(
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
     let mut entries = list(access.clone(), traversal.end.clone()).fuse();
-    // A status can tell of a fault only in front of the first byte.
+    // Read the first entry now, because the status can report an error only before the first byte is sent.
     let first = entries.try_next().await?;
     let dir = escape(&directory(gateway_request));
     let gateway = gateway(gateway_request);

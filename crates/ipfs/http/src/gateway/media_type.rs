@@ -3,7 +3,7 @@
 use file_format::FileFormat;
 use serde::de::IgnoredAny;
 
-/// The media type that files with an ending like that of `name` have.
+/// The media type for the file extension of `name`.
 pub(crate) fn by_name(name: &str) -> Option<String> {
     let ending = name.rsplit_once('.')?.1.to_ascii_lowercase();
     let registered = REGISTERED.iter().find(|(known, _)| *known == ending).map(|(_, media_type)| *media_type);
@@ -65,7 +65,7 @@ fn json(text: &[u8], is_whole: bool) -> Option<&'static str> {
 }
 
 fn plain(text: &[u8], is_whole: bool) -> &'static str {
-    // The last letter may go on behind the beginning.
+    // The last UTF-8 character may continue beyond the examined bytes.
     if str::from_utf8(text).map_or_else(|error| error.error_len().is_none() && !is_whole, |_| true) {
         "text/plain; charset=utf-8"
     } else if text.iter().any(|byte| matches!(byte, 0x80..=0x9f)) {
@@ -75,7 +75,7 @@ fn plain(text: &[u8], is_whole: bool) -> &'static str {
     }
 }
 
-/// The bytes of a file that tell the media type.
+/// How many bytes at the start of a file are examined to detect the media type.
 pub(crate) const BEGINNING_BYTES: u64 = 3072;
 
 pub(crate) const UNKNOWN: &str = "application/octet-stream";
@@ -103,7 +103,7 @@ const USUAL: [(&str, &str); 4] = [
     ("audio/vnd.wave", "audio/wav"),
 ];
 
-/// Endings for which `mime_guess` has an outdated type.
+/// File extensions for which `mime_guess` has an outdated type.
 const REGISTERED: [(&str, &str); 8] = [
     ("ico", "image/vnd.microsoft.icon"),
     ("m4a", "audio/mp4"),

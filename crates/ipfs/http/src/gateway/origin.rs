@@ -14,7 +14,7 @@ use crate::gateway::query::GatewayQuery;
 use crate::handler_state::HandlerState;
 use crate::hosts::{HostTarget, LABEL_BYTES_MAX, VirtualHosts};
 
-/// Scheme, host and port, as the client wrote them in front of any proxy.
+/// Scheme, host and port, as the client sent them, before any proxy changed them.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestOrigin {
     pub(crate) authority: Authority,
@@ -22,7 +22,7 @@ pub(crate) struct RequestOrigin {
 }
 
 impl RequestOrigin {
-    /// `None` for a request without a sound host.
+    /// `None` for a request without a valid host.
     pub(crate) fn of(request: &Parts, served: &HandlerState) -> Option<Self> {
         // Each proxy of a chain appends a value.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
@@ -31,7 +31,8 @@ impl RequestOrigin {
             Some(_) => first(header::HOST).and_then(parse_host),
             None => request.uri.authority().cloned(),
         };
-        // Caches store answers by `HostTarget`, so no other header may bring foreign content under the origin of a root.
+        // Caches store responses by the `Host` header, so no other header may select foreign content under the origin
+        // of a root.
         let is_of_root = |host: &Authority| {
             let hosts = served.hosts();
             hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != HostTarget::Domain)
@@ -66,7 +67,7 @@ impl RequestOrigin {
         Some(self.redirect(&root.parse().ok()?, &format!("ipfs.{}", self.authority), path, uri.query()))
     }
 
-    /// The redirect from this subdomain to the one with the usual spelling of the root.
+    /// The redirect from this subdomain to the one with the canonical form of the root CID.
     pub(crate) fn redirect_from_subdomain(&self, root: &Cid, uri: &Uri) -> Result<Response, GatewayError> {
         let parent = self.authority.as_str().split_once('.').unwrap_or_default().1;
         self.redirect(root, parent, uri.path().trim_start_matches('/'), uri.query())
@@ -88,7 +89,7 @@ pub(crate) fn root_of(label: &str) -> Result<Cid, GatewayError> {
     })
 }
 
-/// A spelling of the root that fits into a host name, and survives a change to lower case.
+/// An encoding of the root CID that fits into a host name, and survives a change to lower case.
 fn label(root: &Cid) -> Result<String, GatewayError> {
     let bytes = match (root.version(), root.multihash()) {
         (CidVersion::V0, Some(multihash)) => Cid::v1(root.codec(), *multihash).to_bytes(),
@@ -106,7 +107,7 @@ fn label(root: &Cid) -> Result<String, GatewayError> {
 
 /// The redirect from `/ipfs/?uri=ipfs://…`, where browsers send such addresses; `None` for other requests.
 pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, GatewayError>> {
-    // Behind a root, the parameter belongs to the page.
+    // Below a root, the parameter belongs to the stored page.
     if !matches!(uri.path().trim_end_matches('/'), "" | "/ipfs" | "/ipns") {
         return None;
     }
@@ -121,7 +122,7 @@ pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, GatewayErr
     })
 }
 
-/// An answer that leads to `location`.
+/// A response that redirects to `location`.
 pub(crate) fn redirect(status: StatusCode, location: &str) -> Response {
     (status, [(header::LOCATION, utf8_percent_encode(location, OUTSIDE_ADDRESSES).to_string())]).into_response()
 }

@@ -1,4 +1,4 @@
-//! The way along a path, with the blocks that prove the way.
+//! Follows a path, and collects the blocks that prove where it leads.
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use bytes::Bytes;
 use crate::gateway::error::GatewayError;
 use crate::gateway::public_blocks::PublicBlocks;
 
-/// The way from a root to the end of a path.
+/// The traversal from a root to the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) struct PathTraversal {
     /// The root, and for each name the block that it leads to or into. The last one is the end.
     pub(crate) roots: Vec<Cid>,
-    /// The blocks in front of the end, in order. Empty unless the proof is [`ProofMode::Kept`].
+    /// The blocks before the end, in order. Empty unless the proof is [`ProofMode::Kept`].
     pub(crate) blocks: Vec<(Cid, Block)>,
     /// The block at the end of the path.
     pub(crate) end: Cid,
@@ -31,7 +31,7 @@ pub(crate) struct PathTraversal {
     passed_bytes: usize,
 }
 
-/// What happens to the blocks on the way.
+/// Whether the blocks along the path are kept as a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ProofMode {
     /// The response contains them, so each is read.
@@ -99,14 +99,14 @@ pub(crate) async fn follow_in(
     Ok(traversal)
 }
 
-/// Programs search for the words of Kubo, or for those of earlier releases.
+/// The message for a missing link. Programs match on Kubo's wording, or on that of earlier releases.
 pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
     let name = String::from_utf8_lossy(name);
     format!("no link named {name:?} under {parent} (no {name:?} in {parent})")
 }
 
 impl PathTraversal {
-    /// The trail of a path without names.
+    /// The traversal of a path that consists of only the root.
     pub(crate) fn at(root: Cid, proof: ProofMode) -> Self {
         let roots = vec![root.clone()];
         let blocks = Vec::new();
@@ -139,7 +139,7 @@ impl PathTraversal {
         }
     }
 
-    /// Passes one block of a directory.
+    /// Traverses one block of a directory, and returns its index.
     async fn index(
         &mut self,
         access: &impl BlockAccess,
@@ -173,7 +173,8 @@ impl PathTraversal {
         Ok(index)
     }
 
-    /// The link behind the first names, and the number of names left; `None` if all names lead to a value of the block.
+    /// The link that the first names lead to, and the number of names left; `None` if all names lead to a value inside
+    /// the block.
     async fn step_into(
         &mut self,
         access: &impl BlockAccess,
@@ -278,11 +279,11 @@ async fn fetch(access: &impl BlockAccess, cid: &Cid) -> Result<Block, GatewayErr
     Ok(block.ok_or_else(absent)?)
 }
 
-/// The most bytes of blocks on the way.
+/// The maximum total size of the blocks along a path.
 const TRAVERSAL_BYTES_MAX: usize = 32 << 20;
 
-/// The most blocks on the way.
+/// The maximum number of blocks along a path.
 const TRAVERSAL_BLOCKS_MAX: usize = 256;
 
-/// The most names of a path through values. The headers of an answer name as many roots.
+/// The maximum number of segments in a path through values. The response headers list one root for each.
 const ROOTS_MAX: usize = 1024;

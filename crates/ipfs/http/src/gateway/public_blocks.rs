@@ -15,7 +15,7 @@ use crate::empty_directory::{self, ReadAccess};
 use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
-/// Access to blocks for the answers of the gateway.
+/// Access to blocks for the gateway's responses.
 #[derive(Clone, Debug)]
 pub(crate) struct PublicBlocks {
     blocks: ReadAccess,
@@ -25,7 +25,7 @@ pub(crate) struct PublicBlocks {
     name: Option<(Arc<str>, usize)>,
 }
 
-/// A block that the client may not learn of.
+/// The error for a block whose existence must be hidden from the client.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("only sites and shared pins are public here; a token is needed, as `Authorization: Bearer …`")]
 pub(crate) struct UnsharedBlock;
@@ -39,7 +39,7 @@ pub(crate) struct DeniedBlock {
 }
 
 impl PublicBlocks {
-    /// Fails for a hidden root, before any answer can depend on the root.
+    /// Fails for a hidden root, before any response can depend on the root.
     pub(crate) async fn below(
         root: &Cid,
         served: &Arc<HandlerState>,
@@ -84,9 +84,9 @@ impl PublicBlocks {
         self.served.directories.insert(node, index, self.served.node.memory_budget());
     }
 
-    /// Access to what this node knows by itself, if the node knows no leader.
+    /// Access to this node's local state, if the node knows no leader.
     ///
-    /// A present block needs no other node, since the name proves the bytes. Absence is only certain with a leader.
+    /// A present block needs no other node, since its hash verifies the bytes. Absence is certain only with a leader.
     fn without_leader(&self) -> Option<ReadAccess> {
         let node = &self.blocks.node;
         node.current_leader().is_none().then(|| ReadAccess::unfiltered(node.clone(), Consistency::Local))
@@ -99,7 +99,8 @@ impl PublicBlocks {
         denied.of_path(root, names).or_else(by_name)
     }
 
-    /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
+    /// Why the bytes inside an identity CID aren't served, if so. No block is read for it, so the usual check doesn't
+    /// apply.
     pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<DenylistMatch> {
         if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }

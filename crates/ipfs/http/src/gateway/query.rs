@@ -1,4 +1,4 @@
-//! The parameters behind the `?` of a request.
+//! The query parameters of a request.
 
 /// Names and values, decoded. Of repeated names the first counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ impl GatewayQuery {
         self.0.retain(|(known, _)| known != name);
     }
 
-    /// The text of the query with the parameters `set` in place of those of equal names, sorted by name.
+    /// The query string, sorted by name, with the parameters `set` replacing those of the same names.
     pub(crate) fn with(&self, set: &[(&str, String)]) -> String {
         let kept = self.0.iter().map(|(name, value)| (name.as_str(), value));
         let kept = kept.filter(|(name, _)| set.iter().all(|(other, _)| other != name));

@@ -8,9 +8,9 @@ use bytes::Bytes;
 use crate::gateway::conditions::allows_range;
 use crate::gateway::headers::ResponseHeaders;
 
-/// Sets the headers for a content of `bytes` bytes. The result is the status with the bytes to send.
+/// Sets the headers for content of `bytes` bytes. Returns the status, and the range to send.
 ///
-/// Of several ranges the first one within the content is sent. Other units and malformed ranges count as no range.
+/// Of several ranges, the first one within the content is sent. Other units and malformed ranges are ignored.
 pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
     let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
     // Some clients send a range with every request, and can't know that a file is empty.
@@ -32,12 +32,12 @@ pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, byte
     (status, range)
 }
 
-/// The announced range of bytes at hand.
+/// Slices the announced range out of content that is in memory.
 pub(crate) fn part(bytes: &Bytes, range: Range<u64>) -> Bytes {
     bytes.get(range.start as usize..range.end as usize).map_or_else(Bytes::new, |part| bytes.slice_ref(part))
 }
 
-/// The ranges within the content; `None` if the whole content is the answer.
+/// The ranges within the content; `None` if the whole content is to be sent.
 fn ranges(text: &str, bytes: u64) -> Option<Vec<Range<u64>>> {
     let texts = text.trim().strip_prefix("bytes=")?.split(',').filter(|text| !text.trim().is_empty());
     let mut ranges: Vec<_> = texts.map(|text| range(text, bytes)).collect::<Option<_>>()?;

@@ -19,7 +19,7 @@ use crate::gateway::site::limit_age;
 use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
-/// Answers `/routing/v1/ipns/NAME`.
+/// Serves `/routing/v1/ipns/NAME`.
 pub(crate) async fn routed(
     State(served): State<Arc<HandlerState>>,
     Path(name): Path<String>,
@@ -50,7 +50,7 @@ async fn find(
     }
     let found = swarm.record(name).await;
     if visibility == BlockVisibility::Shared {
-        // A record tells a CID, and the cause of a failure would tell the names of the cluster from others.
+        // A record reveals a CID, and the real error would reveal which names belong to the cluster.
         let hidden = || GatewayError::new(StatusCode::NOT_FOUND, "no public record of this name");
         let path: ContentPath =
             found.as_ref().ok().and_then(|(value, _)| value.path.parse().ok()).ok_or_else(hidden)?;

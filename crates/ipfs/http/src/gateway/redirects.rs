@@ -36,7 +36,7 @@ pub(crate) fn redirects_problems(file: &[u8]) -> Vec<String> {
 #[derive(Debug)]
 pub(crate) struct RedirectRules<'a>(Vec<RedirectRule<'a>>);
 
-/// What a rule makes of a path.
+/// The destination to which a rule maps a path.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RedirectTarget {
     /// A path or a URL, with percent-encoded names in place of the placeholders.
@@ -179,7 +179,7 @@ impl<'a> RedirectRule<'a> {
             to += text;
             is_query |= text.contains('?');
             let found = values.iter().filter_map(|(name, value)| Some((behind.strip_prefix(name)?, value)));
-            // The longest name counts: `:id` is a part of `:id2`.
+            // The longest placeholder name wins: `:id` is a prefix of `:id2`.
             if let Some((behind, value)) = found.min_by_key(|(behind, _)| behind.len()) {
                 to.extend(percent_encode(value, if is_query { OUTSIDE_QUERIES } else { OUTSIDE_PATHS }));
                 rest = behind;
@@ -201,7 +201,7 @@ impl<'a> RedirectRule<'a> {
 }
 
 impl RedirectTarget {
-    /// The address for a redirect: with the parameters of the request too, all in the order of their names.
+    /// The location for a redirect. It includes the request's query parameters, and all parameters are sorted by name.
     pub(crate) fn location(&self, query: Option<&str>) -> String {
         let Some(query) = query.filter(|query| !query.is_empty()) else { return self.to.clone() };
         let (address, fragment) = self.to.split_at(self.to.find('#').unwrap_or(self.to.len()));
@@ -235,7 +235,7 @@ const LINE_ENDS: &str = "end the lines with LF or CRLF, not with CR alone";
 const STATUSES: [u16; 9] = [200, 301, 302, 303, 307, 308, 404, 410, 451];
 const SCHEMES: [&str; 4] = ["http", "https", "ipfs", "ipns"];
 
-/// The placeholder for the text in place of the asterisk.
+/// The placeholder for the text that the asterisk matched.
 const SPLAT: &str = "splat";
 
 const PLACEHOLDERS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! A request to the gateway, taken apart.
+//! A parsed gateway request.
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, header};
@@ -10,13 +10,13 @@ use crate::gateway::error::GatewayError;
 use crate::gateway::format::{ChosenFormat, is_format};
 use crate::gateway::query::GatewayQuery;
 
-/// A request: path, form and conditions.
+/// A request: path, format and conditions.
 #[derive(Debug)]
 pub(crate) struct GatewayRequest {
     pub(crate) path: ContentPath,
-    /// The path in the client's spelling: percent-encoded.
+    /// The path as the client wrote it: percent-encoded.
     pub(crate) spelled: String,
-    /// The query in the client's spelling.
+    /// The query as the client wrote it.
     pub(crate) spelled_query: Option<String>,
     pub(crate) start: PathRoot,
     pub(crate) query: GatewayQuery,
@@ -25,7 +25,7 @@ pub(crate) struct GatewayRequest {
     pub(crate) wants: BodyMode,
 }
 
-/// What names the root.
+/// The part of a request that identifies the root.
 #[derive(Debug)]
 pub(crate) enum PathRoot {
     /// `/ipfs/CID`.
@@ -36,7 +36,7 @@ pub(crate) enum PathRoot {
     Name { spelled: String, depth: usize },
 }
 
-/// Whether the answer has a body.
+/// Whether the response has a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BodyMode {
     Bytes,
@@ -52,7 +52,7 @@ impl GatewayRequest {
 
     /// A request to a host that stands for `root`.
     pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, GatewayError> {
-        // In `Location`, two slashes in front would name another host. Browsers take a backslash for a slash.
+        // In `Location`, two leading slashes would name another host. Browsers take a backslash for a slash.
         let spelled = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
         Self::new(request, PathRoot::Host, &format!("/ipfs/{root}{spelled}"), spelled)
     }
@@ -63,7 +63,7 @@ impl GatewayRequest {
         let ContentPath { root, names } = value;
         let rest = spelled.strip_prefix(start).unwrap_or_default();
         let start = PathRoot::Name { spelled: start.to_owned(), depth: names.len() };
-        // The names of the value come later, so that `..` can't lead above them.
+        // The segments of the name's value are prepended afterwards, so that `..` can't escape from them.
         let mut gateway_request = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
         gateway_request.path.names.splice(0..0, names.iter().cloned());
         Ok(gateway_request)
@@ -87,7 +87,7 @@ impl GatewayRequest {
             GatewayError::new(StatusCode::BAD_REQUEST, format!("{text}: {cause}"))
         })?;
         let mut query = GatewayQuery::parse(uri.query().unwrap_or_default());
-        // Other formats belong to the scripts of a page.
+        // Unknown `format` values are ignored, since they may be meant for the scripts of a page.
         if query.get("format").is_some_and(|name| !is_format(name)) {
             query.remove("format");
         }
@@ -99,7 +99,7 @@ impl GatewayRequest {
             && gateway_request.path.names.is_empty()
             && !gateway_request.is_directory()
         {
-            // Browsers would give a worker from `/ipfs/CID` power over all content under `/ipfs/`.
+            // Browsers would give a service worker from `/ipfs/CID` control over all content under `/ipfs/`.
             return Err(GatewayError::new(
                 StatusCode::BAD_REQUEST,
                 "a service worker needs a path below a content root",

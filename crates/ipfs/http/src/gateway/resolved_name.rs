@@ -1,4 +1,4 @@
-//! Paths under `/ipns/`: the name, its value, and how long caches may keep the answer.
+//! Paths under `/ipns/`: the name, its value, and how long caches may keep the response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::handler_state::HandlerState;
 /// The name at the start of a path, resolved.
 #[derive(Debug)]
 pub(crate) struct ResolvedName {
-    /// `/ipns/NAME`, in the client's spelling.
+    /// `/ipns/NAME`, as the client wrote it.
     pub(crate) start: String,
     pub(crate) value: ContentPath,
     pub(crate) ttl: Duration,
@@ -50,10 +50,10 @@ pub(crate) fn check_denylist(served: &HandlerState, name: &str, path: &str) -> R
     served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(GatewayError::denied(&denial)))
 }
 
-/// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.
+/// The request's host, if only a DNSLink record can resolve it. `None` for the gateway's own paths.
 pub(crate) fn linked_domain<'a>(origin: &'a RequestOrigin, request: &Parts) -> Option<&'a str> {
     let Parts { uri, headers, .. } = request;
-    // Caches store answers by `Host`, so no other header may bring a stranger's site under that name.
+    // Caches store responses by `Host`, so no other header may select a foreign site under that name.
     let direct = match headers.get(header::HOST) {
         Some(host) => Authority::try_from(host.as_bytes()).ok()?,
         None => uri.authority()?.clone(),

@@ -14,7 +14,8 @@ use blockraft_node::{Consistency, Node};
 
 use crate::gateway::error::GatewayError;
 
-/// The current root. A node without a leader takes the last one that it knows; only absence needs a leader.
+/// The current root. A node without a leader takes the last one that it knows; a leader is needed only to confirm that
+/// the reference is absent.
 pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, GatewayError> {
     let read = async |consistency| {
         let reference = node.reference(name.clone(), consistency).await;
@@ -38,7 +39,7 @@ pub(crate) fn ignore_dates(request: &mut HeaderMap) {
     request.remove(header::IF_MODIFIED_SINCE);
 }
 
-/// Makes caches ask before they use an answer beyond this age. They would keep redirects and refusals too.
+/// Makes caches revalidate a response after this age. Without a limit, they would keep redirects and errors too.
 pub(crate) fn limit_age(response: &mut HeaderMap, age: Duration) {
     response.remove(header::LAST_MODIFIED);
     let control = match age.as_secs() {

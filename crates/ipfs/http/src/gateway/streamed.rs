@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
 use tokio::task::yield_now;
 
-/// A body of `pieces`. An error breaks the connection, after the client received all pieces in front of the error.
+/// A body of `pieces`. An error breaks the connection, after the client received all pieces before the error.
 pub(crate) fn streamed<E>(pieces: impl Stream<Item = Result<Bytes, E>> + Send + 'static) -> Body
 where
     E: std::error::Error + Send + Sync + 'static,
@@ -20,7 +20,7 @@ where
     }))
 }
 
-/// The body of an answer to HEAD. An empty body would announce the length 0.
+/// The body of a response to HEAD. An empty body would announce the length 0.
 pub(crate) fn unsent() -> Body {
     Body::from_stream(stream::empty::<Result<Bytes, Infallible>>())
 }

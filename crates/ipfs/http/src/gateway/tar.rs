@@ -47,7 +47,7 @@ pub(crate) async fn tar(
     headers.attach(gateway_request, &format!("{end}.tar"));
     let heads = TarHeaderBuilder::new(TimePrecision::Seconds, SystemTime::now());
     let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), gateway_request))?.fuse();
-    // A status can tell of a fault only in front of the first byte.
+    // Hold back the first bytes, because the status can report an error only before the first byte is sent.
     let mut held = Vec::new();
     let mut bytes = 0;
     while bytes < HELD_BYTES
@@ -71,7 +71,7 @@ enum ExcludedEntry {
     TooMany,
 }
 
-/// Holds the denylist against paths and identity CIDs, which no read of a block would tell.
+/// Checks paths and identity CIDs against the denylist, since the check on block reads doesn't see them.
 fn check(
     access: PublicBlocks,
     gateway_request: &GatewayRequest,
@@ -79,7 +79,7 @@ fn check(
     let path = gateway_request.path.clone();
     let mut entries = 0;
     move |names, cid| {
-        // A hostile graph of 100 blocks can have 2^50 paths.
+        // A malicious DAG of 100 blocks can have 2^50 paths.
         entries += 1;
         let names = [path.names.as_slice(), names].concat();
         let denied = access.denial_of(&path.root, &names).or_else(|| access.denial_of_inline(cid));

@@ -64,7 +64,7 @@ pub(crate) async fn value_page(
 struct ValuePage {
     text: String,
     gateway: Option<String>,
-    /// The lists that are open.
+    /// The nesting depth of the open lists.
     depth: usize,
 }
 
@@ -109,7 +109,7 @@ impl ValuePage {
     }
 }
 
-/// The length behind which no further entry is shown.
+/// Once the page has this length, no more entries are shown.
 const PAGE_BYTES: usize = 1 << 20;
 
 const DEPTH_MAX: usize = 64;

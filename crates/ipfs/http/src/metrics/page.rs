@@ -15,7 +15,7 @@ use crate::metrics::usage::PinCount;
 use crate::overview::store_word;
 use crate::traffic::TrafficMetrics;
 
-/// What a node measures beside its state.
+/// The measurements that a node reports in addition to its status.
 #[derive(Debug)]
 pub(crate) struct NodeMeasurements {
     pub(crate) verdict: HealthVerdict,
@@ -116,7 +116,7 @@ impl MetricsPage {
         self.gauge("blockraft_voter_failures_tolerated", help, verdict.tolerates);
     }
 
-    /// What waits for other members, and what a further failure would cost.
+    /// Writes the metrics for work that waits for other members, and for whether another failure could be tolerated.
     fn problems(&mut self, status: &Status, has_spare_voter: Option<bool>) {
         const SPARE: &str = "blockraft_voter_to_spare";
         let exchange = &status.exchange;

@@ -1,4 +1,4 @@
-//! The cluster's bucket for the web page: figures, and troubles with their cures.
+//! The cluster's bucket for the web page: figures, and problems with advice.
 
 use blockraft_node::{BucketMember, BucketPhase, BucketStatus};
 use serde_json::{Value, json};

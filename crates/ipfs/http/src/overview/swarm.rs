@@ -1,4 +1,4 @@
-//! The node's peer on the IPFS network for the web page: figures and troubles.
+//! The node's peer on the IPFS network for the web page: figures and problems.
 
 use blockraft_node::Node;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::token::TokenScope;
 
-/// `None` without a swarm. Only administrators get the texts of troubles, which may name files and private peers.
+/// `None` without a swarm. Only administrators get the texts of problems, which may name files and private peers.
 pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
     let status = node.swarm()?.status();
     let fetches = node.fetch_counts();

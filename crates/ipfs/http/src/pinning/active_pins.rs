@@ -1,4 +1,4 @@
-//! Lets pins take hold of their blocks, behind the answers.
+//! Completes pins in the background, after the response has been sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -22,7 +22,7 @@ pub(crate) struct ActivePins {
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
 }
 
-/// A place among the pins under way.
+/// A slot among the active pins.
 struct ActivePinPermit {
     active_pins: ActivePins,
     pin: PinId,
@@ -44,7 +44,7 @@ impl ActivePins {
         let permit = ActivePinPermit { active_pins: self.clone(), pin, _slot: slot };
         let node = node.clone();
         Some(tokio::spawn(async move {
-            // The closure takes the whole place, which stays taken until the end of the work.
+            // Move the whole permit into the task, so that it is held until the work ends.
             let permit = permit;
             let filled = node.pin_set().fill(permit.pin).await;
             permit.active_pins.note(permit.pin, &filled);

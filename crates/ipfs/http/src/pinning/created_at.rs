@@ -1,4 +1,4 @@
-//! The moment when a pin was ordered. `created` in the API.
+//! The moment when a pin was requested. `created` in the API.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,12 +16,12 @@ impl CreatedAt {
 
     /// Reads a time as RFC 3339 writes times.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        // Some clients send the sign of `+01:00` as it is, which means a space in a query.
+        // Some clients don't escape the `+` in `+01:00`, and in a query it then decodes to a space.
         let moment = date::parse_rfc3339(&text.replace(' ', "+"))?;
         Some(Self(u64::try_from(moment.max(0)).unwrap_or(u64::MAX)))
     }
 
-    /// All that a client in JavaScript keeps of the moment.
+    /// The time in milliseconds, which is all the precision that a JavaScript client keeps.
     pub(crate) const fn millisecond(self) -> u64 {
         self.0 / 1_000_000
     }
@@ -31,14 +31,15 @@ impl CreatedAt {
     }
 }
 
-/// The time for a new order: a millisecond that no other order of this process has, unless the clock is far behind.
+/// The creation time for a new pin request: a millisecond that no other request in this process has, unless the clock
+/// is far behind.
 pub(crate) fn next(now: u64) -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
     let after = |last: u64| if (now..now.saturating_add(LEAD_MAX)).contains(&last) { last + 1 } else { now };
     LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
 }
 
-/// How many milliseconds the time of an order may be ahead of the clock.
+/// How many milliseconds the time of a pin request may be ahead of the clock.
 const LEAD_MAX: u64 = 10_000;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A pin as the API tells it.
+//! A pin as the API reports it.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ fn absent(id: &str) -> PinningError {
 }
 
 impl PinEntry {
-    /// Reads a pin as of now, through whichever node the pin was ordered.
+    /// Reads the current state of a pin, whichever node received its request.
     pub(crate) async fn read(node: &Node, pins: &PinSet, id: PinId) -> Result<Self, PinningError> {
         let pin = pins.get(id, Consistency::Linearizable).await?;
         let pin = pin.filter(|pin| pin.pin_request_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
@@ -57,7 +57,7 @@ impl PinEntry {
             pin["name"] = json!(self.pin.ordered_name());
         }
         let mut info = self.info(offer);
-        // `meta` keeps the ordered time, which later requests may have changed.
+        // `meta` keeps the expiry that was first requested, which later requests may have changed.
         if let Some(expires) = self.pin.expires.and_then(|time| date::rfc3339(i128::from(time) * 1_000_000)) {
             info["expires"] = expires.into();
         }

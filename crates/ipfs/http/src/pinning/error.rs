@@ -1,4 +1,4 @@
-//! Refusals in the form of the Pinning Service API: `{"error":{"reason","details"}}`.
+//! Errors in the format of the Pinning Service API: `{"error":{"reason","details"}}`.
 
 use std::error::Error;
 
@@ -34,7 +34,7 @@ impl PinningError {
     }
 }
 
-/// The cluster can't answer now. Takes the text of any error with all causes.
+/// Reports that the cluster can't respond now, with the message of the error and all its causes.
 impl<E: Error + Send + Sync + 'static> From<E> for PinningError {
     fn from(error: E) -> Self {
         let failure = RpcError::from(error);
@@ -53,7 +53,7 @@ impl IntoResponse for PinningError {
     }
 }
 
-/// Gives refusals of the layers in front of the handlers the same form.
+/// Converts error responses from the middleware to the same format.
 pub(crate) fn explained(router: Router) -> Router {
     router.layer(from_fn(async |request: Request, next: Next| {
         let response = next.run(request).await;

@@ -99,7 +99,7 @@ impl PinListFilter {
     }
 }
 
-/// Whether a part of a name matches, and whether the case is ignored.
+/// Parses the parameter `match`: whether a partial name matches, and whether case is ignored.
 fn matching(text: &str) -> Result<(bool, bool), PinningError> {
     match text {
         "exact" => Ok((false, false)),

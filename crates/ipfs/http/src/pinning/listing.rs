@@ -3,13 +3,13 @@
 //! With the filter `cid`, a listing reads the pins of these roots alone. The API wants the number of all
 //! matches. Where counters know that number, a listing reads only its page; otherwise all candidates. Memory holds one page.
 //!
-//! Clients ask for the next page by the time of the oldest pin, and some keep only whole milliseconds. So a page takes all
-//! pins of its oldest millisecond, also beyond the limit: the pins of one log entry, or simultaneous orders. A shorter page
-//! would look like the last one.
+//! Clients ask for the next page by the time of the oldest pin, and some keep only whole milliseconds. So a page takes
+//! all pins of its oldest millisecond, also beyond the limit: the pins of one log entry, or simultaneous pin requests.
+//! A shorter page would look like the last one.
 //!
 //! A filter by an exact name reads the pins with that name. A partial name, or `match=iexact` with non-ASCII letters,
 //! reads all names. A filter by an incomplete status reads all incomplete pins, and one by `meta` reads all pins that
-//! the owner and name leave.
+//! match the owner and name.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use crate::pinning::offer::FetchOffer;
 /// A page of a listing.
 #[derive(Debug)]
 pub(crate) struct PinListPage {
-    /// All matches, also behind the page.
+    /// The number of all matches, including those beyond this page.
     count: u64,
     /// The newest first.
     pub(crate) entries: Vec<PinEntry>,
@@ -37,7 +37,7 @@ struct NewestPins<'a> {
     node: &'a Node,
     filter: &'a PinListFilter,
     count: u64,
-    /// By the millisecond.
+    /// The pins by their creation time in milliseconds.
     entries: BTreeMap<u64, Vec<PinEntry>>,
     /// The number of pins in `entries`.
     kept: usize,
@@ -46,7 +46,7 @@ struct NewestPins<'a> {
 pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> Result<PinListPage, PinningError> {
     let mut newest = NewestPins { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
-        // An older pin answers to both spellings of its root.
+        // An older pin matches both CID versions of its root, so avoid listing it twice.
         let mut met = BTreeSet::new();
         for root in roots {
             for pin in pins.of(root).await? {
@@ -72,7 +72,7 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> 
 }
 
 impl NewestPins<'_> {
-    /// Takes in the complete pins, or the unfinished pins: those that may have one of these statuses.
+    /// Collects the complete pins, or the unfinished pins: those that may have one of these statuses.
     async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), PinningError> {
         let filter = self.filter;
         let earlier = self.count;
@@ -89,7 +89,8 @@ impl NewestPins<'_> {
             let page = pins.search(&query, after, limit, Consistency::Local).await?.value;
             for pin in page.items {
                 if let Some(total) = total.filter(|_| self.ends_before(&pin)) {
-                    // Pins may have come since the count, and clients ask for no further page if the count says so.
+                    // Pins may have been added since they were counted, and clients rely on the count to decide whether
+                    // to request another page.
                     self.count = earlier.saturating_add(total).max(self.count + 1);
                     return Ok(());
                 }

@@ -1,10 +1,10 @@
-//! What this node offers for the missing blocks of a pin.
+//! Whether and how this node can fetch the missing blocks of a pin.
 
 use blockraft_node::Node;
 
 use crate::own_addresses::with_peer_id;
 
-/// The same for all pins of an answer.
+/// This node's ability to fetch, which is the same for all pins in a response.
 #[derive(Debug)]
 pub(crate) struct FetchOffer {
     pub(crate) fetches: bool,

@@ -1,4 +1,4 @@
-//! A pin as clients order it: `{"cid","name","origins","meta"}`.
+//! The body of a pin request: `{"cid","name","origins","meta"}`.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +18,13 @@ use crate::fetching::request_of;
 use crate::pinning::created_at;
 use crate::pinning::error::PinningError;
 
-/// A checked order.
+/// A validated pin request.
 #[derive(Clone, Debug)]
 pub(crate) struct ParsedPinRequest {
     pub(crate) pin_request: PinRequest,
     pub(crate) cid: Cid,
     pub(crate) expires: Option<u64>,
-    /// A notice about the fields and origins without effect, if the order has any.
+    /// A notice about the fields and origins without effect, if the request has any.
     pub(crate) ignored: Option<String>,
 }
 
@@ -33,7 +33,8 @@ struct PinRequestBody {
     cid: String,
     name: Option<String>,
     meta: Option<BTreeMap<String, String>>,
-    /// Among them `origins`, which Kubo always sends, so that a node that doesn't fetch can't refuse them.
+    /// The remaining fields. They include `origins`, which Kubo always sends, so even a node that doesn't fetch must
+    /// accept it.
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
 }
@@ -66,7 +67,7 @@ impl ParsedPinRequest {
     }
 }
 
-/// The result of placing an order for `cid` in `pins`. A refusal for the quota gives the owner's usage.
+/// Converts the result of a pin request for `cid` in `pins`. A quota error includes the owner's usage.
 pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, PinRequestError>, cid: &Cid) -> Result<T, PinningError> {
     if let Err(error @ PinRequestError::Pin(PinError::OverQuota)) = &result
         && let Some(usage) = pins.quota_usage(Some((cid, PinExtent::Recursive))).await
@@ -76,7 +77,7 @@ pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, PinRequestError>,
     result.map_err(|error| refusal_of(error, cid))
 }
 
-/// Tells the failure of an order for `cid` in the terms of this API.
+/// Converts the error of a pin request for `cid` to this API's format.
 fn refusal_of(error: PinRequestError, cid: &Cid) -> PinningError {
     match error {
         PinRequestError::NameTaken(_) | PinRequestError::KeyTaken | PinRequestError::TooMuchMeta => {
@@ -121,7 +122,7 @@ fn notice_of(fields: &BTreeMap<String, Value>, fetches: bool) -> Option<String> 
     (!names.is_empty()).then(|| format!("{}: {reason}", names.join(", ")))
 }
 
-/// Names the first origins that a fetch has no room for.
+/// Names the first origins that exceed the limit of a fetch.
 fn notice_of_surplus(request: &FetchRequest) -> Option<String> {
     let surplus = request.surplus_origins();
     let named: Vec<&str> = surplus.iter().take(NAMED_ORIGINS_MAX).map(String::as_str).collect();
@@ -136,5 +137,5 @@ pub(crate) fn parse_cid(text: &str) -> Result<Cid, PinningError> {
     text.parse().map_err(|_| PinningError::bad_request(format!("{text:?} is not a valid CID")))
 }
 
-/// The most origins that a notice names.
+/// The maximum number of origins that a notice names.
 const NAMED_ORIGINS_MAX: usize = 5;

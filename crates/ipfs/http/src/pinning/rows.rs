@@ -91,7 +91,7 @@ pub(super) async fn remove(
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
     record.affects(&pin.owner);
     pins.cancel(id).await?;
-    // The pin of an interrupted deploy has such a name too, but is no version.
+    // The pin of an interrupted deploy has such a name too, but isn't a version.
     if let Some(reference) = pin.name.kept_reference()
         && pins.get(id, Consistency::Linearizable).await?.is_some()
     {
@@ -117,7 +117,7 @@ fn word(extent: PinExtent) -> &'static str {
 
 const PAGE: usize = 50;
 
-/// The most pins that one request reads in search of a part of a CID.
+/// The maximum number of pins that one request reads in search of a part of a CID.
 const SCANNED_MAX: usize = 1_000;
 
 const PARAMETERS: &str = "the parameters are search=TEXT, cid_part=TEXT, stuck=true and after=NEXT";

@@ -14,9 +14,9 @@ mod tests;
 /// The states that the API knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PinningStatus {
-    /// No step has looked at the pin yet.
+    /// No pinning step has processed the pin yet.
     Queued,
-    /// Steps take hold of the blocks.
+    /// The pin is being extended over its blocks, step by step.
     Pinning,
     /// The pin holds all blocks.
     Pinned,
@@ -30,24 +30,24 @@ pub(crate) enum PinningStatus {
         /// The CIDs of lost blocks, at most [`MISSING_MAX`].
         missing: Vec<String>,
     },
-    /// A member fetches the missing blocks and takes the steps, or is about to.
+    /// A member is fetching the missing blocks and performing the pinning steps, or is about to.
     Fetching {
         /// Whether the fetch or its first step is still to come.
         is_queued: bool,
         missing: Vec<String>,
-        /// A missing block and who was asked, as far as known.
+        /// A missing block and the peers that were asked, as far as known.
         awaited: Option<String>,
     },
     /// The fetch has ended without all blocks.
     FetchFailed {
-        /// The reason, and who was asked.
+        /// The reason, and the peers that were asked.
         reason: String,
         /// Empty if blocks have come since.
         missing: Vec<String>,
     },
-    /// The graph can't be pinned, whatever is uploaded: it is malformed, or exceeds a limit or the owner's quota.
+    /// The DAG can't be pinned, whatever is uploaded: it is malformed, or exceeds a limit or the owner's quota.
     Unfit {
-        /// For people.
+        /// A human-readable reason.
         reason: String,
     },
 }
@@ -62,14 +62,15 @@ impl PinningStatus {
             let missing: Vec<String> = lost.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
             return Ok(if missing.is_empty() { Self::Pinned } else { Self::Lost { missing } });
         }
-        // The fetch comes first: its record goes when the pin is complete, and an older state of the pin would look failed.
+        // Read the fetch first: its record is deleted when the pin completes, and an older state of the pin would then
+        // look failed.
         let fetch = node.pin_set().fetch_state(id, Consistency::Local).await?;
         let (is_queued, lacking) = match node.pin_set().state(id).await? {
             PinState::Queued => (true, Vec::new()),
             PinState::Pinning => (false, Vec::new()),
             PinState::OverQuota => return Ok(Self::Unfit { reason: node.pin_set().quota_refusal(id).await? }),
             PinState::Lacks(lacking) => (false, lacking),
-            // The answer describes `pin`, which was read before any later change.
+            // The response describes `pin`, which was read before any later change.
             _ => return Ok(Self::Pinning),
         };
         let missing: Vec<String> = lacking.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
@@ -103,7 +104,7 @@ impl PinningStatus {
         }
     }
 
-    /// Whether steps can bring the pin further, and no fetch takes them.
+    /// Whether pinning steps can make progress, and no fetch is performing them.
     pub(crate) const fn goes_on(&self) -> bool {
         match self {
             Self::Queued | Self::Pinning => true,
@@ -118,8 +119,9 @@ impl PinningStatus {
 /// All names of states.
 pub(crate) const NAMES: [&str; 4] = ["queued", "pinning", "pinned", "failed"];
 
-/// The most missing blocks that an answer names.
+/// The maximum number of missing blocks that a response lists.
 pub(crate) const MISSING_MAX: usize = 100;
 
-/// How long an order may be without its fetch. The clock of the order's node may be ahead or behind.
+/// How long a new pin request may exist without its fetch. The clock of the node that received it may be ahead or
+/// behind.
 const NEW_MILLISECONDS: u64 = 10_000;

@@ -12,7 +12,7 @@ use crate::connections::admission::is_local;
 pub(crate) struct RoutingClient {
     /// Whether the client is on this machine.
     pub(crate) is_near: bool,
-    /// Whether the client is more than a reader of a public gateway.
+    /// Whether the client has more permissions than a reader of a public gateway.
     pub(crate) is_trusted: bool,
 }
 
@@ -36,7 +36,7 @@ impl RoutingClient {
 
 const fn is_private(address: IpAddr) -> bool {
     match address {
-        // The last range is that of carriers' NAT.
+        // The last range is for carrier-grade NAT.
         IpAddr::V4(address) => {
             address.is_private() || address.is_link_local() || matches!(address.octets(), [100, 64..=127, ..])
         }

@@ -74,7 +74,8 @@ pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
     gateways
 }
 
-/// Keeps this node's record true. Nothing is written while the record is right, or while the node is the only member.
+/// Keeps this node's record up to date. Nothing is written while the record is right, or while the node is the only
+/// member.
 pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     let node = &served.node;
     let config = &served.config;
@@ -87,7 +88,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
         // Both waits fail only on a node that has stopped.
         let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();
         let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
-        // If the replica is behind, the change is refused, or a later look finds the difference.
+        // If the replica is behind, the change is refused, or a later check finds the difference.
         if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {
             let expected = known.value.map(|reference| reference.target);
             let change = ReferenceChange { name: name.clone(), expected, target: target.clone() };
@@ -107,5 +108,5 @@ fn label(peer_id: &str) -> Label {
         .expect("a peer id is much shorter than a label may be")
 }
 
-/// The pause between two looks at the record.
+/// The pause between two checks of the record.
 const LOOK_PAUSE: Duration = Duration::from_secs(3);

@@ -80,7 +80,7 @@ struct AddOperation {
     pin: PinOptions,
 }
 
-/// What the answer tells.
+/// The data that the response reports.
 #[derive(Default)]
 struct AddResult {
     entries: Vec<AddedEntry>,
@@ -96,7 +96,7 @@ impl AddResult {
 }
 
 impl AddOperation {
-    /// Files are told of only when all blocks are stored, and pinned if wished.
+    /// Files are reported only after all blocks are stored, and pinned if requested.
     async fn run(
         &self,
         upload_factory: UploadFactory,
@@ -132,7 +132,7 @@ impl AddOperation {
         Ok(())
     }
 
-    /// Returns the entries in the order of the answer, and the roots.
+    /// Returns the entries in the order of the response, and the roots.
     async fn read(
         &self,
         sink: &BlockSink,
@@ -142,7 +142,7 @@ impl AddOperation {
         let mut added = AddResult::default();
         let mut next = upload.next().await?;
         let Some(first) = &next else { return Ok((added, Vec::new())) };
-        // As in Kubo, a directory without a name holds all parts behind it.
+        // As in Kubo, a directory without a name contains all parts that follow it.
         let wrap = self.wrap || (first.kind == PartKind::Directory && clean_path(&first.path)?.is_empty());
         let mut tree = TreeBuilder::new(sink, self.options.wrap(wrap));
         let recipe = self.options.unixfs_options();
@@ -231,7 +231,7 @@ fn refusal(error: TreeError) -> RpcError {
     RpcError::bad_request(format!("{error} in the upload"))
 }
 
-/// The most white space in the part of a directory.
+/// The maximum white space in a part that represents a directory.
 const BLANK_BYTES_MAX: usize = 64;
 
 #[cfg(test)]

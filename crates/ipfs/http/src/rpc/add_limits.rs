@@ -1,4 +1,4 @@
-//! The limits on the paths of an upload. Paths and CIDs stay in memory until the answer.
+//! The limits on the paths of an upload. Paths and CIDs stay in memory until the response is sent.
 
 use blockraft_files::TreeBuilder;
 use bytes::Bytes;
@@ -39,7 +39,8 @@ pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
     Ok(names.join(&b'/').into())
 }
 
-/// Bounds the directories, also those without a part. Each takes far more memory than its name, and a line of the answer.
+/// Limits the number of directories, including those without a part. Each takes far more memory than its name, and a
+/// line of the response.
 pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> {
     if tree.directory_count() > DIRECTORIES_MAX {
         return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
@@ -53,7 +54,7 @@ pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> 
 
 const PARTS_MAX: usize = 1 << 20;
 
-/// The most bytes of the paths of all parts.
+/// The maximum total length of the paths of all parts.
 const NAME_BYTES_MAX: usize = 64 << 20;
 
 const DIRECTORIES_MAX: usize = 1 << 17;
@@ -62,5 +63,5 @@ const PATH_BYTES_MAX: usize = 4096;
 
 const ALL_PATH_BYTES_MAX: usize = 32 << 20;
 
-/// The most names of a path.
+/// The maximum number of segments in a path.
 const DEPTH_MAX: usize = 128;

@@ -1,4 +1,4 @@
-//! The lines in the answer of `add`.
+//! The lines in the response to `add`.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ impl AddOutputLine {
     }
 }
 
-/// Reports the incoming bytes of a file. A client without reads during the upload misses some lines.
+/// Reports the incoming bytes of a file. A client that doesn't read during the upload misses some lines.
 #[derive(Clone)]
 pub(crate) struct ProgressLines {
     /// The last line, and the bytes so far.
@@ -68,7 +68,7 @@ impl ProgressLines {
         }
     }
 
-    /// Tells the whole length, unless the last line did.
+    /// Reports the total length, unless the last line already did.
     pub(crate) async fn finish(self) {
         let (line, bytes) = self.state.lock().clone();
         if line.bytes != Some(bytes) {

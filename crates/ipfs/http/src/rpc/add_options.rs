@@ -1,4 +1,4 @@
-//! The options of `add` that shape the CIDs.
+//! The options of `add` that affect the CIDs.
 
 use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
@@ -75,7 +75,7 @@ fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> R
     Ok(recipe)
 }
 
-/// A number as Go reads it: octal behind `0` or `0o`. The mode 0 is none.
+/// Parses the mode as Go parses numbers: octal after `0` or `0o`. Mode 0 means no mode.
 fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     let Some(text) = query.text("mode") else { return Ok(None) };
     let mode = if text.starts_with('0') {
@@ -88,7 +88,7 @@ fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     Ok(GoMode(mode).posix())
 }
 
-/// The time 0 is none.
+/// Time 0 means no modification time.
 fn modified(query: &RpcQuery) -> Result<Option<UnixFsTime>, RpcError> {
     let text = query.text("mtime").unwrap_or("0");
     let seconds =

@@ -54,7 +54,7 @@ pub(crate) async fn whole(node: &Node, part: UploadPart) -> Result<bytes::Bytes,
     })
 }
 
-/// Puts a block, and pins it recursively if wished.
+/// Puts a block, and pins it recursively if requested.
 pub(crate) async fn store(upload_factory: &UploadFactory, block: Block, cid: &Cid, keep: bool) -> Result<(), RpcError> {
     let upload = upload_factory.upload(if keep { UploadKind::Pinned } else { UploadKind::Unpinned });
     let stored = async {
@@ -75,7 +75,7 @@ pub(crate) async fn store(upload_factory: &UploadFactory, block: Block, cid: &Ci
     upload.finish(stored).await
 }
 
-/// The choices behind the CID of a block.
+/// The options that determine the CID of a block.
 #[derive(Clone, Copy)]
 struct BlockForm {
     codec: Codec,
@@ -98,7 +98,7 @@ impl BlockForm {
             )));
         }
         let named = codec(query, "cid-codec", Codec::RAW)?;
-        // `format` is the older name, with names of its own.
+        // `format` is the older option, and has its own names for codecs.
         let (codec, is_v0) = match query.text("format").filter(|format| !format.is_empty()) {
             Some("v0") => (Codec::DAG_PB, true),
             Some("protobuf") => (Codec::DAG_PB, false),
@@ -223,7 +223,8 @@ async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, RpcError> {
     Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await.map_err(not_deleted)?.outcome)?)
 }
 
-/// A node reports the wait for an incomplete pin as an overload, which is all that clients of the last release understand.
+/// A node reports that it is waiting for an incomplete pin as overload, which is all that clients of the last release
+/// understand.
 fn not_deleted(error: WriteError) -> RpcError {
     match error {
         WriteError::NotProposed { within, reason: NotProposedReason::Overloaded, .. } => RpcError::new(format!(

@@ -83,7 +83,7 @@ impl RpcCall {
             self.query.add_arguments(&text)?;
             self.record.about(|| self.query.arguments());
         }
-        // The connection stays open only behind a whole request.
+        // The connection can be reused only after the whole request has been read.
         self.body.clone().drain().await;
         Ok(self)
     }
@@ -101,7 +101,7 @@ impl RpcCall {
         self.node().swarm().ok_or_else(|| RpcError::new(NO_SWARM))
     }
 
-    /// The blocks that no denylist has.
+    /// Access to the blocks that aren't on any denylist.
     pub(crate) fn access(&self) -> ReadAccess {
         let filter = ReadFilter::new(self.served.denylist.clone());
         ReadAccess { node: self.served.node.clone(), consistency: Consistency::default(), filter }
@@ -137,7 +137,7 @@ impl RpcCall {
         CidText::of(&self.query)
     }
 
-    /// Answers with a stream.
+    /// Responds with a stream.
     pub(crate) fn stream<F, C>(
         &self,
         form: StreamFormat,
@@ -153,7 +153,7 @@ impl RpcCall {
         stream(self.late, form, move |output| deadline.bound(command(output)).inspect(note))
     }
 
-    /// Answers an upload with lines.
+    /// Responds to an upload with JSON lines.
     pub(crate) async fn receive<F>(
         self,
         command: impl FnOnce(MultipartUpload, RpcOutput) -> F,
@@ -189,7 +189,7 @@ fn late_failure(request: &Parts) -> LateFailure {
     if reads { LateFailure::Trailer } else { LateFailure::Break }
 }
 
-/// An answer of one JSON value.
+/// A response with one JSON value.
 pub(crate) fn json(value: &Value) -> Response {
     answer(StatusCode::OK, value)
 }
@@ -211,5 +211,5 @@ pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, RpcError> 
     }
 }
 
-/// The most bytes of arguments in an upload.
+/// The maximum total size of the arguments in an upload.
 const ARGUMENT_BYTES_MAX: usize = 1 << 20;

@@ -1,4 +1,4 @@
-//! Graphs as CAR files: `dag/import` and `dag/export`.
+//! DAGs as CAR files: `dag/import` and `dag/export`.
 
 use std::collections::HashSet;
 use std::mem;
@@ -24,7 +24,7 @@ use crate::rpc::uploaded_names::UploadedNames;
 use crate::token::TokenScope;
 
 pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
-    // The option announces graphs with gaps, which can't be pinned.
+    // `local-only` announces incomplete DAGs, which can't be pinned.
     let is_partial = call.query.flag("local-only", false)?;
     let pin_roots = call.query.flag("pin-roots", !is_partial)?;
     if is_partial && pin_roots {
@@ -119,7 +119,7 @@ pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
     let root = readable_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.
     size_of(&access.node, &root).await?;
-    // So is a failing bucket: a broken connection tells no cause.
+    // A failing bucket is also reported before the first byte, since a broken connection can't give a cause.
     if let Some(&name) = root.multihash().filter(|_| access.node.bucket_status().phase != BucketPhase::None) {
         access.node.get(name, access.consistency).await?;
     }
@@ -142,8 +142,8 @@ pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// The most roots of an import.
+/// The maximum number of roots in an import.
 const ROOTS_MAX: usize = 10_000;
 
-/// Small blocks share a write to the socket.
+/// Small blocks are combined into one write to the socket.
 const GATHERED_BYTES_MAX: usize = 32 << 10;

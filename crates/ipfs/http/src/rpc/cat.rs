@@ -32,7 +32,7 @@ pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
             Content::Symlink { target } => (target.len() as u64, Some(target)),
         };
         if bytes == 0 && target.is_none() {
-            // A malformed file has to fail now: the announced length may be reached before its turn.
+            // A malformed file must fail now, because the announced length may be reached before this file is read.
             download(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
         }
         let start = skip.min(bytes);

@@ -37,7 +37,7 @@ pub(crate) fn base_named(name: &str) -> Option<Base> {
     BASES.iter().find(|(known, base)| *known == name || name == base.code().to_string()).map(|(_, base)| *base)
 }
 
-/// The usual CID of a vertex.
+/// The canonical CID of a DAG node.
 pub(crate) fn cid_of(dag_node: &DagNodeId) -> Cid {
     PinRoot::any(*dag_node).cid()
 }

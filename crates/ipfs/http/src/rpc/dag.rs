@@ -89,7 +89,7 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Cid": { "/": cid }, "RemPath": target.steps.join("/") })))
 }
 
-/// Counts the blocks of graphs, and what the graphs share.
+/// Counts the blocks of DAGs, and the blocks that the DAGs share.
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let access = call.access();
@@ -135,5 +135,5 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// A block and its dag-json text usually take at most so many times the length of the block.
+/// A block and its dag-json text usually take at most this many times the length of the block.
 const MEMORY_PER_BYTE: usize = 4;

@@ -1,4 +1,4 @@
-//! The option `timeout`, which bounds a command up to the last byte of the answer.
+//! The option `timeout`, which limits a command's duration up to the last byte of the response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::rpc::error::RpcError;
 
-/// The end of a client's patience; by default, never.
+/// The time at which a request times out; by default, never.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestDeadline {
     end: Option<Instant>,
@@ -21,7 +21,7 @@ impl RequestDeadline {
         Self { end: timeout.and_then(|timeout| Instant::now().checked_add(timeout)), remark: Arc::default() }
     }
 
-    /// Sets what the client is told at the deadline, through all clones.
+    /// Sets the remark that the client gets at the deadline. It applies to all clones.
     pub(crate) fn remark(&self, remark: Option<String>) {
         *self.remark.lock() = remark;
     }
@@ -43,7 +43,7 @@ impl RequestDeadline {
 
     fn failure(&self) -> RpcError {
         let remark = self.remark.lock().as_ref().map(|remark| format!(": {remark}")).unwrap_or_default();
-        // The words by which clients know a timeout.
+        // Clients recognise a timeout by this wording.
         RpcError::new(format!("context deadline exceeded{remark}"))
     }
 }

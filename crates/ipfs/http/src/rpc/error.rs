@@ -1,4 +1,4 @@
-//! Failed commands, in the words of Kubo.
+//! Command errors, with Kubo's wording.
 
 use std::any::Any;
 use std::error::Error;
@@ -24,7 +24,7 @@ pub(crate) struct RpcError {
     message: String,
 }
 
-/// Who can mend a failure.
+/// The kind of an error, by who can fix it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RpcErrorKind {
     /// The client: bad arguments.
@@ -66,7 +66,7 @@ impl RpcError {
         Self { message: format!("{} ({detail})", self.message), ..self }
     }
 
-    /// An absent block. Clients look for the words of a Kubo that asks no network.
+    /// The error for an absent block. Clients match on the wording of an offline Kubo.
     pub(crate) fn absent(cid: &Cid) -> Self {
         let message = format!("block was not found locally (offline): ipld: could not find {cid}");
         Self { kind: ErrorKind::MissingBlock, ..Self::new(message) }
@@ -80,7 +80,7 @@ impl RpcError {
         &self.message
     }
 
-    /// The error as clients of Kubo read one, in an answer of its own or as the last line of another.
+    /// The error in the format that Kubo's clients read, as a whole response or as the last line of one.
     pub(crate) fn to_json(&self) -> Value {
         let code = match self.fault {
             RpcErrorKind::Request => 1,
@@ -90,7 +90,7 @@ impl RpcError {
     }
 }
 
-/// Takes the text of any error with all causes.
+/// Uses the message of the error and all its causes.
 impl<E: Error + Send + Sync + 'static> From<E> for RpcError {
     fn from(error: E) -> Self {
         if let Some(cid) = absent_block(&error) {
@@ -122,8 +122,8 @@ impl IntoResponse for RpcError {
         let status = match self.fault {
             RpcErrorKind::Request => StatusCode::BAD_REQUEST,
             RpcErrorKind::Operation => StatusCode::INTERNAL_SERVER_ERROR,
-            // The status for a sound request without room for the result. 413 is about the length of the request alone, and
-            // 429 promises that waiting helps.
+            // The status for a valid request whose result can't be stored for lack of space. 413 is only about the size
+            // of the request, and 429 implies that waiting helps.
             RpcErrorKind::Space => StatusCode::INSUFFICIENT_STORAGE,
             RpcErrorKind::SlowUpload => StatusCode::REQUEST_TIMEOUT,
             RpcErrorKind::Scope => StatusCode::FORBIDDEN,
@@ -135,7 +135,7 @@ impl IntoResponse for RpcError {
     }
 }
 
-/// What an error in a chain of causes says about the whole.
+/// The error kind that one cause in a chain implies for the whole error, if any.
 fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
     if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
         return Some(RpcErrorKind::Request);
@@ -146,7 +146,7 @@ fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
     is_too_slow(error).then_some(RpcErrorKind::SlowUpload)
 }
 
-/// The absent block behind an error of `blockraft-files`.
+/// The absent block that caused an error of `blockraft-files`.
 fn absent_block(error: &dyn Any) -> Option<&Cid> {
     let fetch = match (error.downcast_ref(), error.downcast_ref(), error.downcast_ref(), error.downcast_ref()) {
         (Some(CatError::Fetch(fetch)), ..)

@@ -1,4 +1,4 @@
-//! The mutable folders: the commands below `files`, and `add --to-files`.
+//! MFS (Mutable File System): the commands below `files`, and `add --to-files`.
 //!
 //! - Neither garbage collection nor `block/rm` deletes content in MFS. `pin/ls` doesn't list this protection.
 //! - Each change is atomic, and a rejected command changes nothing. `rm` with several paths and `add --to-files` with

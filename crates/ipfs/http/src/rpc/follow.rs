@@ -40,7 +40,7 @@ pub(crate) async fn readable_at(access: &ReadAccess, path: &str) -> Result<Cid, 
     Ok(cid)
 }
 
-/// The path with the value of its name in place of `/ipns/NAME`. Without a swarm, every path stays as it is.
+/// Replaces `/ipns/NAME` in the path by the name's value. Without a swarm, every path stays as it is.
 pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String, RpcError> {
     access.filter.check_name(path, &[])?;
     match path.strip_prefix("/ipns/").and_then(|below| Some((access.node.swarm()?, below))) {
@@ -84,7 +84,7 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget
                     cid = next;
                     continue;
                 }
-                // The name may belong to the node itself, such as `Links`.
+                // The name may be a field of the dag-pb node itself, such as `Links`.
                 Err(error) => failure = Some(error),
             }
         }
@@ -100,7 +100,8 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget
     Ok(PathTarget { cid, steps: Vec::new() })
 }
 
-/// The link behind the first steps, and their number; `None` if all lead to a value. `failure` replaces a missing key.
+/// The link that the first steps lead to, and the number of those steps; `None` if all steps lead to a value. If a key
+/// is missing, returns `failure` if there is one.
 fn link_inside(
     codec: Codec,
     bytes: &[u8],

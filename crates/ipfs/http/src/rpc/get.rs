@@ -71,7 +71,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
         Ok(())
     });
     let mut response = streaming.await?;
-    // For bars of progress.
+    // For progress bars.
     response.headers_mut().insert("x-content-length", bytes.into());
     Ok(response)
 }
@@ -111,7 +111,7 @@ async fn compress(mut pieces: ArchiveStream, level: Compression, output: RpcOutp
     Ok(())
 }
 
-/// `RpcError` knows an absent block by the type of the error.
+/// `RpcError` recognises an absent block by the type of the error.
 fn failure(error: ArchiveError) -> RpcError {
     match error {
         ArchiveError::Open(error) => error.into(),
@@ -125,5 +125,5 @@ fn failure(error: ArchiveError) -> RpcError {
     }
 }
 
-/// The most bytes to compress before other tasks get their turn.
+/// The maximum number of bytes to compress before yielding to other tasks.
 const YIELD_AFTER_BYTES: usize = 32 << 10;

@@ -1,6 +1,6 @@
 //! Modes as the RPC has them: the bits of Go's `FileMode`.
 
-/// The lower nine bits are those of POSIX. The type, setuid, setgid and sticky have other places. 0 is no mode.
+/// The lower nine bits are as in POSIX. The type, setuid, setgid and sticky bits have other positions. 0 means no mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GoMode(pub(crate) u32);
 

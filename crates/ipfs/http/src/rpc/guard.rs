@@ -15,7 +15,7 @@ use crate::rpc::options::COMMANDS;
 use crate::rpc::unsupported;
 use crate::token::TokenScope;
 
-/// The refusal of a request that needs `scope`; `None` if the request may go on.
+/// The error response for a request that needs `scope`; `None` if the request may proceed.
 pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: TokenScope) -> Option<Response> {
     let is_post = request.method == Method::POST;
     if !is_post && request.method != Method::OPTIONS {
@@ -65,7 +65,7 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
         | "version" => TokenScope::Read,
         "files/flush" | "files/ls" | "files/read" | "files/stat" | "stats/repo" => TokenScope::Read,
-        // To replace an entry, these commands need the scope of the next line.
+        // To replace an existing entry, these commands need `TokenScope::Pin` instead.
         "files/cp" | "files/mkdir" | "files/write" => TokenScope::Write,
         "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => TokenScope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => TokenScope::Write,
@@ -74,12 +74,12 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
             TokenScope::Read
         }
         command if !COMMANDS.contains_key(command) && unsupported::advice(command).is_some() => TokenScope::Read,
-        // New commands as well, until they get a scope here.
+        // This includes new commands, until they are given a scope here.
         _ => TokenScope::Admin,
     }
 }
 
-/// Why a sender may be a web page from elsewhere.
+/// Why a request may come from a cross-origin web page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CrossOriginReason {
     /// The request may come from a page of another address.
@@ -88,7 +88,7 @@ pub(crate) enum CrossOriginReason {
     Name,
 }
 
-/// The reason to refuse a sender; `None` if the sender is listed, or no web page from elsewhere.
+/// The reason to refuse a sender; `None` if the sender is listed, or isn't a cross-origin web page.
 pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
     if request.extensions.get::<ListedOrigin>().is_some() {
         return None;
@@ -110,10 +110,10 @@ pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<Cr
             return Some(CrossOriginReason::Page);
         }
     } else if is_browser {
-        // Browsers send neither with some requests of pages.
+        // For some requests from pages, browsers send neither `Origin` nor `Referer`.
         return Some(CrossOriginReason::Page);
     }
-    // A name that leads here may belong to a page from elsewhere (DNS rebinding). Such a page has no token.
+    // A host name that resolves to this node may belong to a foreign page (DNS rebinding). Such a page has no token.
     match caller {
         Caller::Local => (!is_loopback(&host)).then_some(CrossOriginReason::Page),
         Caller::Anybody => {

@@ -1,4 +1,4 @@
-//! Answers of one JSON value.
+//! Responses with one JSON value.
 
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;

@@ -69,7 +69,7 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
 /// Kubo's clients have no command to unpublish a name: removing the key does that.
 async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<SwarmKey, RpcError> {
     let key = changeable(keys, name)?;
-    // The name of `self` stays published, even if that key has a second name.
+    // The IPNS name of the key `self` stays published, even if that key has a second key name.
     if key.reference.is_some() && keys.iter().filter(|other| other.id == key.id).count() == 1 {
         swarm.unpublish(name).await?;
     }

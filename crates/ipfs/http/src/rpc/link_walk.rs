@@ -1,4 +1,5 @@
-//! All that some roots lead to, depth first. Blocks without links are named, and not read.
+//! Walks depth first through all blocks that are reachable from some roots. Blocks of codecs without links are reported
+//! without being read.
 
 use std::mem;
 
@@ -46,7 +47,7 @@ pub(crate) struct FoundLink {
     pub(crate) name: Bytes,
 }
 
-/// The treatment of a second link to a block.
+/// How a repeated link to a block is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RepeatPolicy {
     Skipped,
@@ -98,7 +99,8 @@ impl LinkWalk {
                 VisitedBlocks::Depths(depths) => depths.set_min(&key_of(&cid), depth)?,
                 VisitedBlocks::Counted(limit) => limit.count(&cid).map(|()| None)?,
             };
-            // Met nearer to the root, a block leads further within the limit.
+            // With a depth limit, a block that is reached again nearer to the root must be walked again, since more of
+            // its descendants are then within the limit.
             if before.is_some_and(|before| self.depth_max == u64::MAX || before <= depth) {
                 continue;
             }
@@ -119,7 +121,7 @@ impl LinkWalk {
     }
 }
 
-/// One CID for all spellings of `cid`.
+/// One CID for all versions of `cid`.
 pub(crate) fn key_of(cid: &Cid) -> Cid {
     let dag_node = PinRoot::for_cid(cid).dag_node();
     Cid::v1(dag_node.codec, dag_node.multihash)

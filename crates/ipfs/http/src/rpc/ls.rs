@@ -58,7 +58,7 @@ struct DirectoryLister {
     offset: usize,
     /// The type, size, mode and time of an entry are in its own block.
     reads_children: bool,
-    /// Each entry is a line, in the stored order. Otherwise the answer is one value, sorted by name.
+    /// Each entry is a line, in the stored order. Otherwise the response is one value, sorted by name.
     is_streamed: bool,
 }
 
@@ -74,7 +74,7 @@ impl DirectoryLister {
                 output.text(format!("{before}{}", entry?)).await;
                 ",".clone_into(&mut before);
             }
-            // A comma waits for an entry that doesn't come.
+            // Drop the pending comma, since no entry follows.
             if before == "," {
                 before.clear();
             }
@@ -119,7 +119,7 @@ impl DirectoryLister {
     async fn link(&self, entry: Entry) -> Result<Value, RpcError> {
         let (content, metadata) = self.content(&entry).await?.unzip();
         let Metadata { mode, modified, .. } = metadata.unwrap_or_default();
-        // The numbers of UnixFS.
+        // The type numbers of UnixFS.
         let (kind, go_kind, size, target) = match content {
             None => (0, GoMode::FILE, 0, Bytes::new()),
             Some(Content::Directory) => (1, GoMode::DIRECTORY, 0, Bytes::new()),
@@ -164,7 +164,7 @@ async fn sorted(mut entries: EntryStream, mut memory: MemoryReservation) -> Resu
         };
         bytes += size_of::<Entry>() + entry.name.len();
         memory.resize(bytes);
-        // The name would keep its whole block in memory.
+        // Copy the name, since a slice would keep its whole block in memory.
         first.push(Entry { name: Bytes::copy_from_slice(&entry.name), ..entry });
     }
     first.sort_by(|one, other| one.name.cmp(&other.name));
@@ -186,5 +186,5 @@ const NO_TIME: &str = "0001-01-01T00:00:00Z";
 /// The memory for sorting a directory.
 const SORTED_BYTES_MAX: usize = 16 << 20;
 
-/// Entries whose blocks are read at once.
+/// The number of entries whose blocks are read concurrently.
 const AT_ONCE: usize = 16;

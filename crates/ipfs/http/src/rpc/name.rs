@@ -59,7 +59,8 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
             return Err(RpcError::new(format!("{error}; the reference {reference} is set, {advice}")));
         }
         Err(error) => {
-            // A refused request moves no name. After a failure of the cluster, the outcome is unknown.
+            // If the request was refused, undo the change of the reference. After a cluster failure, the outcome is
+            // unknown.
             if error.kind != SwarmErrorKind::Failed {
                 let undone = ReferenceChange { name: made.name, expected: made.target, target: made.expected };
                 let _newer_change_stays = node.change_reference(undone).await;

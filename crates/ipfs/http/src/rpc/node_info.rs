@@ -1,4 +1,4 @@
-//! What the node says of itself: `version`, `id`, `commands`, `repo/version`, `config/show` and `pin/remote/service/ls`.
+//! Information about the node: `version`, `id`, `commands`, `repo/version`, `config/show` and `pin/remote/service/ls`.
 
 use std::collections::BTreeSet;
 

@@ -24,7 +24,7 @@ pub(crate) struct OptionRule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OptionSupport {
     Honoured,
-    /// With the harmless values between bars; `None` for false and 0.
+    /// Refused, except for the harmless values, which are separated by `|`; `None` allows false and 0.
     Refused(Option<&'static str>),
     Inert,
     /// Accepted because clients send it by default, and reported like an unknown option.

@@ -1,4 +1,4 @@
-//! Answers as streams: lines of JSON, or bytes.
+//! Streamed responses: JSON lines, or bytes.
 
 use std::fmt::Write;
 use std::io;
@@ -19,12 +19,13 @@ use tokio::task::yield_now;
 
 use crate::rpc::error::RpcError;
 
-/// The way to tell a client of a failure behind the first byte.
+/// How a client is told of a failure after the first byte has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LateFailure {
     /// In the trailer `X-Stream-Error`, for clients that take trailers.
     Trailer,
-    /// By a broken connection: no client takes the part for the whole. An answer of lines ends with the error before.
+    /// By breaking the connection, so that no client mistakes a partial response for a complete one. A response of JSON
+    /// lines first gets the error as its last line.
     Break,
 }
 
@@ -39,7 +40,7 @@ pub(crate) enum StreamFormat {
     Files(u64),
 }
 
-/// The receiver of an answer's pieces. Memory holds a few pieces at most: a slow client makes the command wait.
+/// The receiver of a response's pieces. Memory holds a few pieces at most: a slow client makes the command wait.
 #[derive(Debug)]
 pub(crate) struct RpcOutput {
     pieces: mpsc::Sender<Bytes>,
@@ -50,7 +51,7 @@ impl RpcOutput {
     /// the budget can take its blocks back, and never in the middle of a read.
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
-        // Without a receiver the command is dropped as well.
+        // If the receiver is gone, the command is dropped as well.
         if !piece.is_empty() && self.pieces.send(piece).await.is_ok() {
             let _gone = self.pieces.reserve_many(PIECES_MAX).await;
         }
@@ -81,7 +82,7 @@ fn line_of(line: &impl Serialize) -> Result<Vec<u8>, RpcError> {
     Ok(text)
 }
 
-/// Runs a command while the client takes the answer. A disconnect ends the command.
+/// Runs a command while the client reads the response. A disconnect ends the command.
 ///
 /// # Errors
 ///
@@ -158,7 +159,7 @@ where
 struct RunningCommand {
     command: Option<BoxFuture<'static, Result<(), RpcError>>>,
     pieces: mpsc::Receiver<Bytes>,
-    /// Told behind the last piece.
+    /// Reported after the last piece.
     failure: Option<RpcError>,
 }
 
@@ -173,7 +174,7 @@ impl RunningCommand {
             }
             match self.pieces.poll_recv(context) {
                 Poll::Ready(Some(piece)) => Poll::Ready(Some(Ok(piece))),
-                // A command has work to finish behind its last piece.
+                // The command still has work to finish after its last piece.
                 Poll::Ready(None) if self.command.is_some() => Poll::Pending,
                 Poll::Ready(None) => Poll::Ready(self.failure.take().map(Err)),
                 Poll::Pending => Poll::Pending,
@@ -196,7 +197,7 @@ fn trailer(message: &str) -> HeaderMap {
     HeaderMap::from_iter([(HeaderName::from_static("x-stream-error"), value)])
 }
 
-/// Pieces between a command and the connection.
+/// The maximum number of pieces queued between a command and the connection.
 const PIECES_MAX: usize = 16;
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use percent_encoding::percent_decode;
 use crate::rpc::error::RpcError;
 use crate::rpc::go_mode::GoMode;
 
-/// What a part becomes.
+/// The kind of entry that a part represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PartKind {
     File,
@@ -94,7 +94,7 @@ pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat),
     Ok((unescape(extended.or(plain).unwrap_or_default()), stat))
 }
 
-/// The value at the start of `text`, and the text behind. `None` without a closing quote.
+/// The value at the start of `text`, and the text after it. `None` without a closing quote.
 fn parameter_value(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let Some(mut rest) = text.strip_prefix(b"\"") else {
         let (value, rest) = cut(text, b';');
@@ -123,7 +123,7 @@ fn unescape(name: Vec<u8>) -> Bytes {
     percent_decode(&spaced).collect()
 }
 
-/// The text before and behind the first `separator`.
+/// The text before and after the first `separator`.
 fn cut(text: &[u8], separator: u8) -> (&[u8], &[u8]) {
     let mut halves = text.splitn(2, |byte| *byte == separator);
     (halves.next().unwrap_or_default(), halves.next().unwrap_or_default())

@@ -1,6 +1,7 @@
 //! Pins as clients of Kubo set and see them: `pin/add`, `pin/ls`, `pin/rm`, `pin/update` and `pin/verify`.
 //!
-//! A pin may have several names here, and Kubo's clients expect one: listings give a mark for sharing, or the newest.
+//! A pin may have several names here, and Kubo's clients expect one: listings show a name that marks the pin for
+//! sharing, or else the newest.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -184,7 +185,7 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
     }
 }
 
-/// IPFS Cluster and other programs compare the whole text.
+/// IPFS Cluster and other programs match on this exact text.
 fn not_pinned() -> RpcError {
     RpcError::new("not pinned or pinned indirectly")
 }
@@ -312,9 +313,9 @@ enum PinTypeFilter {
 
 /// The options `names` and `name`.
 enum PinNameOptions {
-    /// Names aren't told.
+    /// Names aren't listed.
     Hidden,
-    /// Only pins with names that contain this text are told; all pins, if the text is empty.
+    /// Only pins with names that contain this text are listed; all pins, if the text is empty.
     Containing(String),
 }
 
@@ -326,7 +327,7 @@ struct PinLister {
     names: PinNameOptions,
 }
 
-/// What a listing tells of a CID.
+/// A listing's row for one CID.
 struct PinListRow {
     kind: String,
     name: String,
@@ -389,7 +390,7 @@ impl PinLister {
             }
         }
         let mut walk = LinkWalk::new(self.node.clone(), RepeatPolicy::Skipped, u64::MAX);
-        // From one stack to another, so that the first root is on top.
+        // Moving the roots from one stack to another puts the first root on top.
         while let Some((root, ..)) = roots.pop()? {
             walk.begin(&root)?;
             consume_budget().await;
@@ -433,7 +434,7 @@ impl PinLister {
         {
             return Err(not_pinned());
         }
-        // As in Kubo, a pin of the other spelling doesn't count.
+        // As in Kubo, a pin of the other CID version doesn't count.
         let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && dag_node_of(root) != dag_node_of(cid);
         let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
         let name = self.row(&own).map(|row| row.name).unwrap_or_default();
@@ -477,7 +478,7 @@ impl PinListWriter {
     }
 }
 
-/// The vertex that a pin of `cid` holds.
+/// The DAG node that a pin of `cid` holds.
 fn dag_node_of(cid: &Cid) -> DagNodeId {
     PinRoot::for_cid(cid).dag_node()
 }

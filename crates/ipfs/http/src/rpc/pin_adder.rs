@@ -45,7 +45,7 @@ impl PinAdder {
         Self { set: self.set.expiring(time), ..self }
     }
 
-    /// Waits until the pin is complete. A fetch goes on if the future is dropped.
+    /// Waits until the pin is complete. A fetch continues if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), RpcError> {
         empty_directory::store(self.upload_factory.upload(UploadKind::Unpinned), root).await?;
         if let Some(account) = &self.upload_factory.account {

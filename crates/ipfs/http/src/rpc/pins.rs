@@ -1,4 +1,4 @@
-//! Kubo's rules for pins as options, and its words for why a pin fails or a block stays.
+//! Kubo's rules for pins as options, and its messages for a failed pin or a block that can't be removed.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
@@ -82,5 +82,5 @@ pub(crate) async fn root_above(
     Ok(None)
 }
 
-/// The most pins of a block that are asked before a walk.
+/// The maximum number of a block's covering pins that are checked before falling back to a walk.
 const HOLDERS_MAX: usize = 100;

@@ -13,7 +13,7 @@ use crate::rpc::error::RpcError;
 pub(crate) struct PinsByCid {
     pins: PinSet,
     after: Option<Multihash>,
-    /// The place in the index of an owner.
+    /// The position in the owner's pin index.
     cursor: Option<PinListPosition>,
     /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
     listed: BTreeSet<DagNodeId>,
@@ -28,7 +28,7 @@ impl PinsByCid {
         Self { pins: pins.clone(), after: None, cursor: None, listed: BTreeSet::new(), is_over: false }
     }
 
-    /// The next page, which may be empty; `None` behind the last.
+    /// The next page, which may be empty; `None` after the last.
     pub(crate) async fn next_page(&mut self) -> Result<Option<PinsByCidPage>, RpcError> {
         if self.is_over {
             return Ok(None);
@@ -71,7 +71,7 @@ pub(crate) fn whole_dags(page: PinsByCidPage) -> Vec<Cid> {
     page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_dag)).map(|(cid, _)| cid).collect()
 }
 
-/// The most roots that a listing remembers.
+/// The maximum number of roots that a listing remembers.
 const ROOTS_MAX: usize = 1 << 18;
 
 #[cfg(test)]

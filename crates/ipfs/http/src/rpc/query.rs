@@ -10,7 +10,7 @@ use crate::rpc::error::RpcError;
 /// The query of a request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RpcQuery {
-    /// Names and values. A value that is no UTF-8 has its bytes too.
+    /// Names and values. For a value that isn't valid UTF-8, the raw bytes are kept too.
     pairs: Vec<(String, String, Option<Vec<u8>>)>,
 }
 
@@ -34,7 +34,7 @@ impl RpcQuery {
         self.pairs().filter(move |(known, _)| *known == name).map(|(_, value)| value)
     }
 
-    /// All arguments, in order. A path that is no UTF-8 has the form `ipfs://CID/…`, with percent-encoded names.
+    /// All arguments, in order. A path that isn't valid UTF-8 has the form `ipfs://CID/…`, with percent-encoded names.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
         self.pairs.iter().filter(|(name, ..)| name == "arg").map(|(_, value, _)| value.as_str())
     }
@@ -64,7 +64,7 @@ impl RpcQuery {
         self.pairs.iter().find(|(known, ..)| known == name).map(|(_, value, _)| value.as_str())
     }
 
-    /// An option of yes or no. A name without a value is a yes.
+    /// A boolean option. A name without a value means true.
     pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, RpcError> {
         let Some(text) = self.text(name) else { return Ok(default) };
         truth(text).ok_or_else(|| RpcError::bad_request(format!("option {name} is true or false, not {text:?}")))
@@ -107,7 +107,7 @@ impl<N: Into<String>, V: Into<Vec<u8>>> FromIterator<(N, V)> for RpcQuery {
     }
 }
 
-/// Reads a yes or a no.
+/// Parses a boolean.
 pub(crate) fn truth(text: &str) -> Option<bool> {
     match text {
         "" | "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
@@ -118,5 +118,6 @@ pub(crate) fn truth(text: &str) -> Option<bool> {
 
 const OUTSIDE_PATHS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/');
 
-/// The most arguments of an upload. A CID has 46 letters at least, so the bound on bytes comes first as a rule.
+/// The maximum number of arguments in an upload. A CID has at least 46 characters, so the byte limit is usually reached
+/// first.
 const LINES_MAX: usize = 1 << 15;

@@ -89,8 +89,8 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
 const EDGES: &str = "<src> -> <dst>";
 const LINK_NAME: &str = "<linkname>";
 
-/// Bounds a line: a name may be as long as a block.
+/// How often the format may contain `<linkname>`. This limits the line length, since a name may be as long as a block.
 const LINK_NAMES_MAX: usize = 4;
 
-/// Blocks of one look at the catalog.
+/// The number of blocks in one catalog read.
 const PAGE: usize = 1_000;

@@ -7,7 +7,8 @@ use blockraft_files::internal::{CidMap, MemoryBudget};
 
 /// Allows any number of different CIDs, and repeats in proportion to them.
 pub(crate) struct RepeatLimit {
-    /// The steps that aren't recorded, so that most walks need no record. Twice as many are always allowed.
+    /// The number of initial steps that aren't recorded, so that most walks record nothing. Twice as many steps are
+    /// always allowed.
     free_steps: u64,
     steps: u64,
     different: u64,

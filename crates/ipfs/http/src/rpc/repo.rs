@@ -20,7 +20,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     };
     Ok(json(&json!({
         "RepoSize": bytes,
-        // Kubo's word for "no limit".
+        // Kubo's value for "no limit".
         "StorageMax": quota.unwrap_or(u64::MAX),
         "NumObjects": objects,
         "RepoPath": "",
@@ -70,7 +70,7 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// Runs a pass of the scrub. A damaged copy is mended from another member on the way.
+/// Runs a scrub pass, which also repairs damaged copies from other members.
 pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     let node = call.node().clone();
     call.stream(StreamFormat::Lines, |output| async move {
@@ -100,5 +100,5 @@ pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// Blocks of one look at the catalog.
+/// The number of blocks in one catalog read.
 const PAGE: usize = 1_000;

@@ -1,4 +1,5 @@
-//! Ends an upload whose token is removed. A stalled upload would keep its import, and so all newer garbage.
+//! Aborts an upload whose token is revoked. A stalled upload would keep its import open, and so protect all newer
+//! garbage from GC.
 
 use std::time::Duration;
 

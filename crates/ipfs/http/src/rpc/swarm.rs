@@ -26,7 +26,7 @@ pub(crate) fn peers(call: &RpcCall) -> Result<Response, RpcError> {
             told["Latency"] = "n/a".into();
         }
         if identifies {
-            // The node keeps nothing else of what a peer says of itself.
+            // The node keeps no other Identify data of a peer.
             told["Identify"] = json!({ "ID": peer.id });
         }
         told
@@ -100,6 +100,6 @@ fn by_peer(call: &RpcCall) -> Result<BTreeMap<String, Vec<String>>, RpcError> {
     Ok(peers)
 }
 
-/// The numbers of go-libp2p.
+/// The numbers that go-libp2p uses for a connection's direction.
 const INBOUND: u8 = 1;
 const OUTBOUND: u8 = 2;

@@ -6,7 +6,8 @@ use axum::response::Response;
 use crate::rpc::error::RpcError;
 use crate::rpc::json::json;
 
-/// The refusal of a command that Kubo has. Kubo's command line would drop the text of an answer with status 404.
+/// The error response for a Kubo command that isn't supported. Kubo's command line would drop the text of a response
+/// with status 404.
 pub(crate) fn refusal(command: &str) -> Option<Response> {
     let failure = RpcError::new(format!("blockraft has no `ipfs {}`: {}", command.replace('/', " "), advice(command)?));
     Some(json(StatusCode::NOT_IMPLEMENTED, &failure.to_json()))
@@ -32,7 +33,7 @@ pub(crate) fn needs_swarm(command: &str) -> bool {
 pub(crate) const NO_SWARM: &str =
     "this node has joined no IPFS network; docs/use/swarm.md has the settings, such as swarm_bootstrap";
 
-/// The first line that has a command, or a command above, counts.
+/// The first row that lists the command, or a parent command, applies.
 const COUNTERPARTS: [(&[&str], &str); 15] = [
     (&["config"], "settings are in the node's blockraft.toml, and take effect at the next start"),
     (

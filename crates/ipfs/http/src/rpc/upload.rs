@@ -60,7 +60,7 @@ impl MultipartUpload {
         Ok(Self { parts: Multipart::new(pieces.clone().on_demand(), boundary), pieces })
     }
 
-    /// The next part. The part before has to be dropped.
+    /// The next part. The previous part must have been dropped.
     pub(crate) async fn next(&mut self) -> Result<Option<UploadPart>, RpcError> {
         let next = poll_fn(|context| self.pieces.feed(|| self.parts.poll_next_field(context))).await;
         let Some(field) = next? else { return Ok(None) };
@@ -72,7 +72,7 @@ impl MultipartUpload {
 }
 
 impl UploadPart {
-    /// The content as a stream; `watch` hears how many bytes came.
+    /// The content as a stream; `watch` is called with the number of bytes received.
     pub(crate) fn into_read(
         self,
         mut watch: impl FnMut(usize) + Send + Unpin + 'static,
@@ -142,7 +142,8 @@ impl BodyChunks {
         parsed
     }
 
-    /// Reads what is left after a failure, since many clients read the answer only behind the whole upload.
+    /// Reads the rest of the upload after a failure, since many clients read the response only after sending
+    /// everything.
     pub(crate) async fn drain(mut self) {
         let mut bytes = 0_usize;
         let began = Instant::now();
@@ -158,7 +159,8 @@ impl BodyChunks {
     }
 }
 
-/// Reads the upload of a refused request: many clients read an answer only behind the upload. Strangers don't get long.
+/// Reads the upload of a refused request: many clients read the response only after sending everything. The timeout is
+/// short, since the client may be unauthenticated.
 ///
 /// A client that asks first with `Expect: 100-continue` is only told to send the upload once the body is read.
 pub(crate) async fn drain_refused(headers: &HeaderMap, body: Body) {
@@ -191,7 +193,7 @@ impl Stream for BodyChunks {
 /// The longest content that needs no reservation.
 const UNCHARGED_BYTES_MAX: usize = 64 << 10;
 
-/// The most bytes without a part or a piece of a part.
+/// The maximum number of bytes that the parser may consume without producing a part, or a piece of one.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
 /// How much of an upload is read after a failure, and how long the client may pause.
@@ -201,5 +203,5 @@ const DRAINED_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// The bytes that earn an upload a further second after a failure.
 const DRAINED_RATE_MIN: usize = 64 << 10;
 
-/// The time for an upload that is refused as a whole.
+/// The timeout for draining an upload that is refused as a whole.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);

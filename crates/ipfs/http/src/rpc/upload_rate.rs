@@ -1,4 +1,4 @@
-//! The pace that is demanded of an upload.
+//! The minimum rate that an upload must maintain.
 
 use std::error::Error;
 use std::time::Duration;
@@ -19,10 +19,10 @@ struct TooSlow {
     wait_max: Duration,
 }
 
-/// Ends an upload that is too slow: an upload holds a place for a request, and delays collections.
+/// Aborts an upload that is too slow, because an upload holds a request slot, and delays GC.
 ///
-/// The wait for the client uses up the patience, and each piece restores some. The time that the server needs for a piece
-/// doesn't count.
+/// Waiting for the client uses up the remaining time, and each piece restores some. The time that the server needs for
+/// a piece doesn't count.
 pub(crate) fn paced(
     body: impl Stream<Item = io::Result<Bytes>> + Send + Unpin,
     wait_max: Duration,

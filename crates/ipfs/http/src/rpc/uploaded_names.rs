@@ -1,4 +1,4 @@
-//! The names of the last blocks of an upload.
+//! The hashes of the most recent blocks of an upload.
 
 use std::collections::HashSet;
 use std::mem::take;
@@ -10,7 +10,8 @@ use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::internal::Upload;
 use parking_lot::Mutex;
 
-/// An access that remembers the last [`NAMES_MIN`] blocks at least. An import puts the first 16 roots of a file last.
+/// Block access that remembers at least the last [`NAMES_MIN`] stored blocks. An import puts the first 16 roots of a
+/// CAR file last.
 pub(crate) struct UploadedNames<'a> {
     access: &'a Upload,
     names: Mutex<RecentHashes>,
@@ -27,7 +28,7 @@ impl<'a> UploadedNames<'a> {
         Self { access, names: Mutex::default() }
     }
 
-    /// Whether the bytes of `cid` came lately, or are inside of the CID.
+    /// Whether the block of `cid` was uploaded recently, or is inlined in the CID.
     pub(crate) fn contains(&self, cid: &Cid) -> bool {
         let names = self.names.lock();
         cid.multihash().is_none_or(|name| names.newer.contains(name) || names.older.contains(name))

@@ -1,11 +1,11 @@
-//! A client that sees each header, and how an answer ends.
+//! A client that sees each header, and how a response ends.
 
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// An answer of a server.
+/// A server's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TestResponse {
     pub(crate) status: u16,
@@ -21,7 +21,7 @@ pub(crate) enum Ending {
     CutOff,
 }
 
-/// Sends a request with headers such as `Accept: text/html`, and reads all of the answer.
+/// Sends a request with headers such as `Accept: text/html`, and reads the whole response.
 pub(crate) async fn ask(address: SocketAddr, method: &str, target: &str, headers: &[&str]) -> TestResponse {
     let stream = TcpStream::connect(address).await.unwrap();
     exchange(stream, method, request(method, target, headers).as_bytes()).await

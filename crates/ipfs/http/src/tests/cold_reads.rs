@@ -15,7 +15,7 @@ use crate::tests::stopped_clock::with_stopped_clock;
 
 const TEXT: &[u8] = b"a file of so many bytes that its graph has several levels, and a last short block";
 
-/// A file, a folder with that file, and a raw block.
+/// A file, a directory with that file, and a raw block.
 async fn fill(cold: &ColdSite) -> [Cid; 3] {
     let file = cold.site.add(TEXT).await.into_entry("file.txt");
     let dir = cold.site.add_directory(SMALL, vec![file.clone()]).await;

@@ -31,7 +31,7 @@ impl BucketOpener for Opener {
 }
 
 impl ColdSite {
-    /// A lone node, whose bucket isn't attached yet.
+    /// A single node, whose bucket isn't attached yet.
     pub(crate) async fn new() -> Self {
         Self::with(HttpConfig::new("1.2.3")).await
     }

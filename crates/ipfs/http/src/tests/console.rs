@@ -1,4 +1,4 @@
-//! The console's routes for graphs, quotas and tokens.
+//! The console's routes for charts, quotas and tokens.
 
 use blockraft_blocks::Codec;
 use blockraft_node::{Consistency, OwnerUpdate};

@@ -21,7 +21,7 @@ use crate::tests::stopped_clock::with_stopped_clock;
 async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
     let site = Site::new().await;
     site.add(b"elected").await;
-    // Otherwise the header timeout would close the idle connections, and make room for the honest client.
+    // Otherwise the header timeout would close the idle connections, and free slots for the honest client.
     let kept = with_stopped_clock(async {
         let mut earlier = TcpStream::connect(site.gateway).await.unwrap();
         ask(&mut earlier).await;

@@ -1,4 +1,4 @@
-//! Orders at `/pins` that fetch their blocks.
+//! Pin requests at `/pins` that fetch their blocks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ fn details(told: &Value) -> &str {
     told["info"]["status_details"].as_str().unwrap_or_default()
 }
 
-/// Asks for a pin until the answer passes a test. No answer before may say `failed`.
+/// Polls a pin until the response passes a test. No earlier response may say `failed`.
 async fn until(site: &Site, pin: &Value, passes: impl Fn(&Value) -> bool) -> Value {
     let asked = async {
         loop {

@@ -33,7 +33,7 @@ async fn without_a_majority_the_gateway_serves_the_blocks_of_its_node() {
     assert_eq!((served.status, served.body.as_slice()), (200, &b"a file of several blocks"[..]), "{}", served.text());
     assert_eq!(third.head(&block, &[]).await.status, 200);
     assert_eq!(third.get(&block, &["Cache-Control: only-if-cached"]).await.status, 200);
-    // Both answers take as long as a node looks for a leader.
+    // Both responses take as long as a node looks for a leader.
     let (absent, demanding) = tokio::join!(third.get(&absent, &[]), third.get(&block, &["Blockraft-Position: 0.0"]));
     assert_eq!((absent.status, demanding.status), (503, 503));
     // By now the replica is no longer up to date.

@@ -16,7 +16,8 @@ use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
 use crate::{HttpConfig, TokenScope};
 
-/// Alice's order `ID` and her reference keep `ROOT`, which links to `LEAF`. Both, and a folder, are called `secret`.
+/// Alice's pin request `ID` and her reference keep `ROOT`, which links to `LEAF`. Both, and a directory, are called
+/// `secret`.
 struct Fixture<'a> {
     admin: User<'a>,
     root: String,
@@ -60,7 +61,7 @@ impl<'a> Fixture<'a> {
         format!("{pins:?} {} {}", references.text(), self.admin.call("files/stat?arg=/", b"").await.text())
     }
 
-    /// Sends a command, or a method and a target. Returns the answer, and what went wrong.
+    /// Sends a command, or a method and a target. Returns the response, and what went wrong.
     async fn attempt(&self, user: &User<'_>, line: &str) -> (TestResponse, Option<&'static str>) {
         let before = self.state().await;
         let line = line.replace("ROOT", &self.root).replace("LEAF", &self.leaf).replace("ID", &self.id);

@@ -56,12 +56,12 @@ impl<'a> User<'a> {
         exchange(TcpStream::connect(self.site.api).await.unwrap(), method, &request).await
     }
 
-    /// Orders a pin, and returns its id.
+    /// Requests a pin, and returns its id.
     pub(super) async fn request_pin(&self, pin: &Value) -> String {
         read(&self.send("POST", "/pins", pin).await, 202)["requestid"].as_str().unwrap().to_owned()
     }
 
-    /// Asks for an order until the answer contains `text`.
+    /// Polls a pin request until the response contains `text`.
     pub(super) async fn until(&self, id: &str, text: &str) {
         let target = format!("/pins/{id}");
         let asking = async { while !self.send("GET", &target, &Value::Null).await.text().contains(text) {} };

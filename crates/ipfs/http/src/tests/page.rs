@@ -1,4 +1,4 @@
-//! The web page, with the answers that the page needs.
+//! The web page, with the responses that the page needs.
 
 use blockraft_blocks::Codec;
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};

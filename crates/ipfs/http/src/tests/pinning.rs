@@ -31,7 +31,7 @@ pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) 
     exchange(stream, method, &with_body(method, target, &[], body)).await
 }
 
-/// Repeats a request until the answer has another status.
+/// Repeats a request until the response has another status.
 pub(super) async fn outlast(site: &Site, method: &str, target: &str, body: &Value, status: u16) {
     let asked = async { while send(site, method, target, body).await.status == status {} };
     timeout(WATCHDOG, asked).await.unwrap();
@@ -156,7 +156,7 @@ async fn a_pin_without_its_blocks_is_none_for_clients_of_kubo() {
     }
     let held = read(&ask(&format!("block/rm?arg={partial}")).await, 200);
     assert_eq!(held["Error"], "pinned: an unfinished pin holds the block");
-    // The pins are there still, and can be taken away.
+    // The pins still exist, and can be removed.
     assert_eq!(read(&ask(&format!("pin/rm?arg={absent}")).await, 200), json!({ "Pins": [absent] }));
     assert_eq!(get(&site, "/pins?status=failed").await["count"], 1);
 }
@@ -261,7 +261,7 @@ async fn a_replacement_without_its_blocks_leaves_the_old_pin() {
     let absent = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy";
     let ordered = read(&send(&site, "POST", &format!("/pins/{id}"), &json!({ "cid": absent })).await, 202);
     assert_eq!(ordered["status"], "failed");
-    // The work behind the answer ends within a few of these requests.
+    // The background work ends within a few of these requests.
     for _ in 0..100 {
         assert_eq!(get(&site, &format!("/pins/{id}")).await["status"], "pinned");
     }

@@ -103,7 +103,7 @@ async fn a_long_upload_stops_at_the_quota() {
     let last: Value = serde_json::from_str(begun.text().lines().last().unwrap()).unwrap();
     assert_eq!((&last["Type"], &last["Code"]), (&json!("error"), &json!(0)));
     assert!(last["Message"].as_str().unwrap().contains("quota of 3145728 bytes is used up"), "{last}");
-    // Blocks that were under way arrive behind the answer.
+    // Blocks that were in flight arrive after the response.
     let stored = timeout(WATCHDOG, async {
         loop {
             let stored = secure.bytes().await;

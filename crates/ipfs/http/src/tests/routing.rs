@@ -52,7 +52,7 @@ async fn clients_find_the_gateway_for_blocks_that_are_here() {
     assert_eq!(site.get("/routing/v1/providers/nonsense", &[]).await.status, 400);
 }
 
-/// The addresses in an answer about the empty block, in order.
+/// The addresses in a response about the empty block, in order.
 async fn named(gateway: SocketAddr, headers: &[&str]) -> Vec<String> {
     let response = ask(gateway, "GET", "/routing/v1/providers/bafkqaaa", headers).await;
     let found: Value = serde_json::from_str(response.text()).unwrap();
@@ -88,7 +88,7 @@ async fn every_members_gateway_is_named_to_clients_that_can_use_it() {
     let closed = "/ip6/2001:db8::3/tcp/81/http";
     until_named(first, &[], &[&own, public, closed]).await;
     until_named(second, &[], &[public, &own, closed]).await;
-    // A stranger on another machine reaches no loopback address, and has no token.
+    // An anonymous client on another machine reaches no loopback address, and has no token.
     let remote_headers = ["Host: one.example", "X-Forwarded-For: 192.0.2.1"];
     assert_eq!(named(first, &remote_headers).await, ["/dns/one.example/tcp/80/http", public]);
     assert_eq!(named(second, &remote_headers).await, [public]);

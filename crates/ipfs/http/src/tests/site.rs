@@ -35,7 +35,7 @@ impl Site {
         Self::of(1, HttpConfig::new("1.2.3")).await
     }
 
-    /// A node of a cluster with `voters` founding members, of which only the node runs.
+    /// A node of a cluster with `voters` initial members, of which only the node runs.
     pub(crate) async fn of(voters: u8, config: HttpConfig) -> Self {
         Self::reached_from(AddressScope::Loopback, voters, config).await
     }
@@ -90,7 +90,7 @@ impl Site {
         built.into_entry("")
     }
 
-    /// Adds a folder with files and their texts. A name may have one folder in front.
+    /// Adds a directory with files and their texts. A name may start with one subdirectory.
     pub(crate) async fn add_text_files(&self, files: &[(&str, &str)]) -> Cid {
         let mut entries = Vec::new();
         for (path, text) in files {
@@ -140,7 +140,7 @@ pub(crate) async fn node_with(voters: u8, blocks: Arc<MemoryStore>) -> Node {
         table: Arc::new(MemoryTable::new()),
     };
     let mut config = NodeConfig::new(identity, Membership::of_voters((1..=voters).map(member)));
-    // With more voters, nobody answers in any case.
+    // With more voters, no other member responds in any case.
     config.limits.request_timeout = if voters > 1 { Duration::from_millis(100) } else { WATCHDOG };
     blockraft_node::start(config, parts).await.unwrap()
 }
@@ -168,7 +168,7 @@ pub(crate) fn read_car(bytes: &[u8]) -> (Vec<Cid>, Vec<Cid>) {
 pub(crate) const COMPLETE_RESPONSES: ResponseTimeouts =
     ResponseTimeouts { position: WATCHDOG, pin: WATCHDOG, catalog: WATCHDOG };
 
-/// Deep graphs from few bytes.
+/// Deep DAGs from few bytes.
 pub(crate) const SMALL: Profile = Profile { chunk_bytes: 10, links_per_node: 3, ..Profile::KUBO_CID_V1 };
 
 /// Every directory is sharded.

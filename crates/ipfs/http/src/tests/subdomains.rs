@@ -145,7 +145,7 @@ async fn cors_needs_a_setting_which_admits_no_further_host() {
     for method in ["GET", "HEAD", "OPTIONS"] {
         let got = ask(site.gateway, method, "/ipfs/bafkqaaa", &[origin]).await;
         assert_eq!(got.status, 200);
-        // As Kubo 0.40.1 answers.
+        // As Kubo 0.40.1 responds.
         got.assert_headers(&[
             ("access-control-allow-origin", "*"),
             ("access-control-allow-methods", "GET, HEAD, OPTIONS"),

@@ -99,7 +99,7 @@ async fn a_client_that_takes_no_bytes_loses_its_connection() {
     };
     let mut client = connect(Router::new().route("/", get(response))).await;
     client.write_all(request("GET", "/", &[]).as_bytes()).await.unwrap();
-    // The server drops the answer while the client still holds the connection.
+    // The server drops the response while the client still holds the connection.
     assert_eq!(timeout(2 * STALL_TIMEOUT, dropped.recv()).await, Ok(None));
     let mut got = Vec::new();
     let _ended = client.read_to_end(&mut got).await;

@@ -1,4 +1,4 @@
-//! HTTPS, with HTTP/1.1 and HTTP/2, and the bounds of connections behind TLS.
+//! HTTPS, with HTTP/1.1 and HTTP/2, and the connection limits with TLS.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -74,7 +74,7 @@ async fn long_headers_are_refused_behind_tls() {
     let long = format!("X-Long: {}", "x".repeat(17 << 10));
     assert_eq!(secure.ask(secure.site.gateway, "GET", "/ipfs/bafkqaaa", &[&long]).await.status, 431);
     let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
-    // The client library wants to know the server's bounds first.
+    // The client library wants to know the server's limits first.
     assert_eq!(ask(&client, asked("/ipfs/bafkqaaa")).await.unwrap().status(), 200);
     let mut many = asked("/ipfs/bafkqaaa");
     for number in 0..65 {

@@ -368,7 +368,7 @@ async fn requests_beyond_the_limit_are_refused_until_another_ends() {
     let mut config = HttpConfig::new("1.2.3");
     config.requests_max = 1;
     let site = Site::of(1, config).await;
-    // More than the buffers of both sockets hold, so the first answer ends only when it is read.
+    // More than the buffers of both sockets hold, so the first response ends only when it is read.
     let leaves: Vec<Cid> = join_all((0..40_u8).map(|n| site.add_block(Codec::RAW, vec![n; 1 << 20]))).await;
     let links: Vec<String> = leaves.iter().map(|cid| format!(r#"{{"/":"{cid}"}}"#)).collect();
     let root = site.add_block(Codec::DAG_JSON, format!("[{}]", links.join(","))).await;

@@ -41,7 +41,7 @@ fn timeless(mut response: TestResponse) -> TestResponse {
     response
 }
 
-/// The answers to each way of asking for a folder with the file `a`.
+/// The responses to each way of requesting a directory with the file `a`.
 async fn responses(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) -> Vec<TestResponse> {
     swarm
         .state

@@ -7,7 +7,7 @@ use tracing::debug;
 
 use crate::keeper::host::{KeeperCatalog, KeeperError, PinKeeperHost, read};
 
-/// Ends when the index is complete.
+/// Returns when the index is complete.
 pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
     loop {
         match step(host).await {
@@ -68,6 +68,6 @@ mod tests {
         assert!(noticed.is_err());
     }
 
-    /// More than one step indexes.
+    /// More pins than one step can index.
     const PINS: u64 = 1_100;
 }

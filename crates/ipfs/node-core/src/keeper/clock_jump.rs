@@ -1,4 +1,5 @@
-//! A member's doubt about its wall clock. A majority doesn't help a lone node, or members with one wrong time server.
+//! Detects forward jumps of a member's wall clock. Requiring a majority of clocks doesn't protect a single node, or
+//! members that share one wrong time server.
 
 use core::time::Duration;
 
@@ -9,7 +10,7 @@ use tracing::warn;
 pub(crate) struct ClockJumpDetector {
     lasts: Duration,
     start: (Duration, u64),
-    /// The last readings that were believed.
+    /// The last readings of both clocks that were accepted as correct.
     believed: (Duration, u64),
     /// Since when the wall clock has been ahead, and by how much.
     jump: Option<(Duration, u64)>,
@@ -47,7 +48,7 @@ impl ClockJumpDetector {
     }
 }
 
-/// Both in milliseconds.
+/// This constant and the next are in milliseconds.
 const JUMP_MIN: u64 = 60_000;
 const OVERDUE_MIN: u64 = 600_000;
 

@@ -30,7 +30,7 @@ pub trait ClockHost: PinKeeperHost {
     /// Milliseconds since 1970.
     fn wall_clock(&self) -> u64;
 
-    /// How long the member withholds a clock that has jumped ahead.
+    /// How long the member withholds its clock reports after its clock has jumped ahead.
     fn doubt_time(&self) -> Duration {
         Duration::from_secs(3_600)
     }
@@ -41,8 +41,8 @@ pub trait ClockHost: PinKeeperHost {
     }
 }
 
-/// Reports the wall clock whenever a further pin is due by it, or the last report is ahead of it. Every member runs this
-/// future, which never ends.
+/// Reports the wall clock whenever another pin has become due by that clock, or the last report is ahead of the clock.
+/// Every member runs this future, which never completes.
 pub async fn report_clock(host: Arc<dyn ClockHost>) {
     let mut clock_jumps = ClockJumpDetector::new(host.now(), host.wall_clock(), host.doubt_time());
     loop {
@@ -70,7 +70,7 @@ pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDete
     Ok(())
 }
 
-/// Releases due pins, and ends each round of reports after a minute. Never ends: drop the future when the member no
+/// Releases due pins, and ends each round of reports after a minute. Never returns: drop the future when the member no
 /// longer leads.
 pub async fn expire_pins(host: Arc<dyn ClockHost>) {
     let mut round = None;
@@ -80,7 +80,7 @@ pub async fn expire_pins(host: Arc<dyn ClockHost>) {
     }
 }
 
-/// `seen` is the last round, with the time when it was first seen. Tells whether more pins may be due.
+/// `seen` is the last round, with the time when it was first seen. Returns whether more pins may be due.
 pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
     let Some(clocks) = read(host, KeeperCatalog::clocks).await? else { return Ok(false) };
     let round = clocks.round();
@@ -90,7 +90,7 @@ pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Du
     if round.term < term || host.now().saturating_sub(since) >= ROUND_TIME {
         return host.commit(LifetimeCommand::ForgetClocks.into()).await.map(|_| false);
     }
-    // Read after the round, which each later configuration ends.
+    // Read the membership after the round, because every later membership change ends the round.
     let Membership { voters, outgoing, .. } = host.membership();
     let voters = [voters, outgoing].map(|half| Vec::from_iter(half.into_keys()));
     let Some(time) = clocks.agreed(&voters) else { return Ok(false) };
@@ -111,9 +111,9 @@ fn due_pins(rows: &KeeperCatalog, times: RangeInclusive<u64>, limit: usize) -> R
 
 const BEAT: Duration = Duration::from_secs(1);
 
-/// How long a report counts at most.
+/// The longest time for which a clock report is valid.
 const ROUND_TIME: Duration = Duration::from_secs(60);
 
-/// The pins that expire at once.
+/// The maximum number of pins that are expired at a time.
 const PAGE: usize = 32;
 const PAGE_PAUSE: Duration = Duration::from_millis(20);

@@ -1,4 +1,4 @@
-//! Keeps a collection away from the blocks that incomplete pins have yet to hold. Such blocks may be old.
+//! Keeps garbage collection (GC) from deleting blocks that incomplete pins don't hold yet. Such blocks may be old.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,16 +13,16 @@ use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
 use crate::keeper::progress::{PinProgress, is_stuck};
 use crate::keeper::scan::page;
 
-/// The incomplete pins of a replica. A collection spares the graph of a small pin, and pauses for a large pin.
+/// Tracks the incomplete pins of a replica. GC spares the DAG of a small pin, and pauses for a large pin.
 ///
-/// A pin doesn't count while it lacks only absent blocks, or once it has stood still for two minutes.
+/// A pin is ignored while it waits only for absent blocks, or once it has made no progress for two minutes.
 #[derive(Debug, Default)]
 pub struct GcGuard {
     /// Locked only outside the runtime.
     pins: Arc<Mutex<IncompletePins>>,
-    /// When the bucket last failed. A pin that stands still may have been waiting for cold links.
+    /// When the bucket last failed. A stalled pin may have been waiting for the links of blocks in the bucket.
     hindered: Mutex<Option<Duration>>,
-    /// The last pin whose graph proved too large, so that a pause costs one walk.
+    /// The last pin whose DAG proved too large, remembered so that a GC pause needs only one walk.
     large: Mutex<Option<PinId>>,
 }
 
@@ -30,7 +30,7 @@ pub struct GcGuard {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct GcPause {
-    /// The pin whose graph is too large for a walk, or can't be read.
+    /// The pin whose DAG is too large for a walk, or can't be read.
     pub pin: PinId,
 }
 
@@ -67,7 +67,7 @@ impl GcGuard {
         .await
     }
 
-    /// Lets pins count that stand still, for two minutes from `now`.
+    /// Records a bucket failure: stalled pins are protected too, for two minutes from `now`.
     pub fn note_bucket_failure(&self, now: Duration) {
         *self.hindered.lock() = Some(now);
     }
@@ -115,7 +115,7 @@ impl GcGuard {
     }
 }
 
-/// Takes the blocks below `root` out of `garbage`. Returns false if the graph is too large.
+/// Takes the blocks below `root` out of `garbage`. Returns false if the DAG is too large.
 async fn spare_dag(
     replica: &dyn KeeperReplica,
     root: DagNodeId,
@@ -145,7 +145,7 @@ async fn spare_dag(
     Ok(true)
 }
 
-/// What a pin may yet take hold of.
+/// The blocks that an incomplete pin may still need.
 enum ProtectedBlocks {
     Block(Multihash),
     Dag(DagNodeId),
@@ -156,13 +156,13 @@ enum ProtectedBlocks {
 struct IncompletePins {
     known: BTreeMap<PinId, PinProgress>,
     releasing: BTreeSet<PinId>,
-    /// The last pin of the listing. Newer pins come behind.
+    /// The last pin listed so far. Newer pins sort after it.
     listed: Option<PinId>,
-    /// The place of the last look at the changes of pins.
+    /// The position up to which the pin changes have been read.
     seen: Option<u64>,
     /// Whether known pins may have changed unnoticed.
     has_missed: bool,
-    /// The last pin that lost its place to another.
+    /// The last pin that was dropped from memory in favour of another.
     forgotten: Option<(PinId, PinProgress)>,
 }
 
@@ -199,7 +199,7 @@ impl IncompletePins {
         }
     }
 
-    /// The pins that count.
+    /// The incomplete pins that GC has to respect.
     fn moving(
         &mut self,
         rows: &KeeperCatalog,
@@ -215,7 +215,8 @@ impl IncompletePins {
             let pin = rows.gradual_pin(&id)?.value;
             self.note(id, pin.as_ref(), now);
             let Some(pin) = pin.filter(|_| self.known.get(&id).is_some_and(counts)) else { continue };
-            // The import of a small change of the mutable folders protects its blocks, and such changes may never end.
+            // A small MFS change needs no guard, since its import protects its blocks. Such changes may also follow
+            // each other without end.
             let is_small_change = pin.is_mfs_pin() && pin.vertices <= SMALL_CHANGE_MAX;
             if is_small_change || (pin.frontier.lacking <= DAG_NODES_MAX && is_stuck(rows, id, DAG_NODES_MAX)?) {
                 continue;
@@ -230,16 +231,17 @@ impl IncompletePins {
     }
 }
 
-/// How long a pin may take for a step before it no longer counts: longer than links are read between two steps.
+/// How long a pin may take for one step before the guard ignores it. Longer than the time spent reading links between
+/// two steps.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The largest graph that is spared without a pause: its blocks that aren't raw, and all its vertices.
+/// The size limits of a DAG that is spared without pausing GC: its non-raw blocks, and all its DAG nodes.
 const READS_MAX: usize = 256;
 const DAG_NODES_MAX: u64 = 65_536;
 
 const ROUNDS_MAX: usize = 4;
 
-/// The vertices from which on a pin of the mutable folders counts, as for a copy of a large old graph.
+/// The number of DAG nodes at which the guard starts to protect an MFS pin, such as the copy of a large existing DAG.
 const SMALL_CHANGE_MAX: u64 = 1_000;
 
 /// The most incomplete pins that are remembered.

@@ -1,4 +1,4 @@
-//! The seam between the work on pins and the surrounding process.
+//! The traits between the background tasks for pins and the process that runs them.
 
 use core::fmt::Display;
 use core::time::Duration;
@@ -37,10 +37,10 @@ pub trait PinKeeperHost: KeeperReplica {
     /// Commits a command. The local catalog may show the effect later.
     async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError>;
 
-    /// Advances a pin for a moment, by one step at least, and records the links that the pin lacks.
+    /// Advances a pin for a short time, by at least one step, and records the links that the pin is missing.
     async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError>;
 
-    /// Removes some outdated records of fetches. Tells whether any records may be left.
+    /// Removes some outdated fetch records. Returns whether any records may be left.
     async fn tidy_fetches(&self) -> bool {
         false
     }
@@ -62,7 +62,7 @@ pub enum FillOutcome {
     Gone,
 }
 
-/// A failure that a later attempt may not have.
+/// A failure that may not recur in a later attempt.
 #[derive(Clone, Debug, Error)]
 #[error("{text}")]
 pub struct KeeperError {
@@ -83,7 +83,7 @@ impl KeeperError {
     }
 }
 
-/// Reads records outside the runtime.
+/// Reads catalog records outside the async runtime.
 pub(crate) async fn read<T: Send + 'static>(
     replica: &(impl KeeperReplica + ?Sized),
     read: impl FnOnce(&KeeperCatalog) -> Result<T, RowError> + Send + 'static,

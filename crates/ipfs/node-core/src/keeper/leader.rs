@@ -1,4 +1,4 @@
-//! Hands changed pins to the chores, and runs the chores side by side.
+//! Passes changed pins to the leader's background tasks, and runs the tasks concurrently.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::keeper::refunds::refund_lost_uploads;
 use crate::keeper::scan::{PinScan, ScannedPins};
 use crate::keeper::tasks::{NextRun, PinTask};
 
-/// The chores of a leader. Never ends: drop the future when the member no longer leads.
+/// Runs the leader's background tasks. Never returns: drop the future when the member no longer leads.
 ///
 /// The call reads all pins once, and then only the pins that change, unless it has missed changes.
 pub async fn lead(host: Arc<dyn PinKeeperHost>) {
@@ -58,7 +58,7 @@ async fn follow(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     }
 }
 
-/// A chore with its own queue, so that no chore delays another.
+/// A task with its own queue, so that no task delays another.
 struct TaskQueue {
     task: PinTask,
     pin_queue: Mutex<PinQueue>,
@@ -72,7 +72,7 @@ impl TaskQueue {
         }
     }
 
-    /// Finds the pins that a full agenda has left out.
+    /// Finds the pins that were left out because the queue was full.
     async fn refill(&self, host: &dyn PinKeeperHost) {
         let mut scan = PinScan::default();
         loop {
@@ -112,7 +112,7 @@ impl TaskQueue {
     }
 }
 
-/// Only incomplete pins get records of fetches, so this chore rests while there are neither.
+/// Only incomplete pins get fetch records, so this task is idle while there are neither such pins nor records.
 async fn tidy_fetches(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     let mut seen = None;
     let mut has_records = true;
@@ -132,7 +132,7 @@ fn report(error: &KeeperError) {
     warn!(%error, "pins_unreadable");
 }
 
-/// How often the changes and the queues are looked at. Both are in memory.
+/// The interval at which the pin changes and the queues are polled. Both are in memory.
 const BEAT: Duration = Duration::from_millis(500);
 
 /// The time between two pages of a scan.

@@ -1,4 +1,4 @@
-//! The pins that wait for one chore, in bounded memory.
+//! The queue of pins that wait for one task, in bounded memory.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -9,10 +9,10 @@ use crate::keeper::tasks::{NextRun, PinTaskState};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinQueue {
-    /// The queued pins, and those under way, each with whether it has changed since its last turn began.
+    /// The queued pins and those in progress, each with whether it has changed since the task last started on it.
     pins: BTreeMap<PinId, bool>,
     queue: BTreeMap<(Duration, PinId), PinTaskState>,
-    /// Whether a pin was left out, which only a scan finds again.
+    /// Whether a pin was left out because the queue was full. Only a scan finds such a pin again.
     pub(crate) has_overflowed: bool,
 }
 
@@ -47,7 +47,8 @@ impl PinQueue {
         self.queue.insert((now + rest, pin), memory);
     }
 
-    /// Whether stuck pins may stay, and a scan may add pins. The other places are for pins that change.
+    /// Whether the queue is at most half full, so that stuck pins may stay and a scan may add pins. The other half is
+    /// reserved for pins that change.
     pub(crate) fn has_capacity(&self) -> bool {
         self.pins.len() <= PINS_MAX / 2
     }
@@ -59,7 +60,7 @@ impl PinQueue {
 
 const PINS_MAX: usize = 32_768;
 
-/// Limits the rate of looks at stuck pins: the put of a block changes no pin, so only a look finds the block.
+/// Limits the rate at which stuck pins are polled. Putting a block changes no pin, so only polling finds the block.
 const TIME_PER_STUCK_PIN: Duration = Duration::from_millis(10);
 
 #[cfg(test)]

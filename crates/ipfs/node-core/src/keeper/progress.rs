@@ -7,7 +7,7 @@ use blockraft_catalog::{GradualPin, MissingPart, PinId, RowError};
 
 use crate::keeper::host::KeeperCatalog;
 
-/// The counts of a pin, and the time of their last change.
+/// The progress counters of a pin, and the time of their last change.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PinProgress {
     counts: Option<[u64; 3]>,
@@ -27,7 +27,7 @@ impl PinProgress {
     }
 }
 
-/// Whether a pin waits for absent blocks alone, judged by its first `limit` lacking vertices.
+/// Whether a pin waits only for absent blocks, based on its first `limit` missing DAG nodes.
 pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bool, RowError> {
     let Some(GradualPin { frontier, .. }) = rows.gradual_pin(&id)?.value else { return Ok(false) };
     if frontier.ahead != 0 || frontier.lacking == 0 {
@@ -38,12 +38,12 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
     while left > 0 {
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
-        // The page omits the blocks that have come.
+        // The page omits the blocks that have arrived in the meantime.
         if page.items.iter().filter(|missing| missing.lack == MissingPart::Block).count() < count {
             return Ok(false);
         }
         (left, after) = (left - count, page.next);
     }
-    // A step between the reads may have found further vertices.
+    // A step between the two reads may have found more DAG nodes.
     Ok(rows.gradual_pin(&id)?.value.is_some_and(|pin| pin.frontier == frontier))
 }

@@ -1,4 +1,4 @@
-//! Refunds the charges for uploads that never came, or whose node stopped.
+//! Refunds the quota charged for uploads that never arrived, or whose node stopped.
 
 use core::time::Duration;
 
@@ -7,7 +7,7 @@ use tracing::debug;
 
 use crate::keeper::host::{KeeperError, PinKeeperHost, read};
 
-/// Never ends.
+/// Never returns.
 pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
     loop {
         if let Err(error) = sweep(host).await {
@@ -41,7 +41,7 @@ pub(crate) async fn sweep(host: &dyn PinKeeperHost) -> Result<(), KeeperError> {
     }
 }
 
-/// The time between a charge and its put after which the put counts as lost.
+/// A put counts as lost if it hasn't arrived this long after its charge.
 const PUT_TIME_MAX: Duration = Duration::from_secs(300);
 
 const PAGE_PAUSE: Duration = Duration::from_millis(100);

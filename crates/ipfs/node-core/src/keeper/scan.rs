@@ -7,7 +7,7 @@ use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinScan {
-    /// Whether a further pass is needed. The current pass ends first, so that the last pins get their turn.
+    /// Whether another pass is needed. The current pass finishes first, so that the last pins are visited too.
     pub(crate) is_wanted: bool,
     after: Option<PinId>,
 }

@@ -1,4 +1,4 @@
-//! The chores of the leader: which pins need each, and one turn of the work.
+//! The leader's background tasks: which pins need each task, and one run of a task on a pin.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub(crate) enum PinTask {
     Fill,
     Replace,
     Release,
-    /// Measures for a short time, so that large pins don't delay the sizes of others.
+    /// Measures the size of a pin. Each run is short, so that large pins don't delay the measuring of others.
     Measure,
     MeasureLarge,
     Convert,
@@ -23,20 +23,20 @@ pub(crate) enum PinTask {
     DropLeftover,
 }
 
-/// What a chore knows from the earlier turns of a pin.
+/// The state that a task keeps between its runs on one pin.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PinTaskState {
     progress: PinProgress,
-    /// Whether the last turn brought the pin further.
+    /// Whether the last run made progress on the pin.
     is_under_way: bool,
 }
 
-/// When a pin needs its next turn.
+/// When a task has to run on a pin again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NextRun {
     Done,
     After(Duration),
-    /// No sooner than this. The pin may stay as it is for ever.
+    /// No sooner than after this time. The pin may never make progress.
     Stuck(Duration),
 }
 
@@ -63,7 +63,7 @@ impl PinTask {
         }
     }
 
-    /// How long the request that changed a pin may do the work itself.
+    /// How long the task waits, so that the request that changed a pin can do the work itself.
     pub(crate) const fn delay(self) -> Duration {
         match self {
             Self::Fill | Self::Replace | Self::Release | Self::Convert => Duration::ZERO,
@@ -72,7 +72,7 @@ impl PinTask {
         }
     }
 
-    /// The pins that have their turn at once.
+    /// The number of pins that the task works on concurrently.
     pub(crate) const fn width(self) -> usize {
         match self {
             Self::Fill | Self::Replace | Self::Release | Self::DropLeftover => 32,
@@ -140,7 +140,7 @@ async fn fill(
         }
         FillOutcome::Lacks | FillOutcome::Unfit if !pin.waits_for_blocks() => {
             host.commit(DagCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
-            // The pin stays if an order has joined it meanwhile.
+            // The pin stays if a pin request has joined it in the meantime.
             NextRun::After(LOOK)
         }
         FillOutcome::Lacks => NextRun::Stuck(LOOK),
@@ -191,7 +191,7 @@ async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, Keeper
     Ok(if matches!(outcome, DagOutcome::PinGoesOn { .. }) { NextRun::After(Duration::ZERO) } else { NextRun::Done })
 }
 
-/// A release that comes too early only costs a change an attempt, and the catalog keeps the pin of the root.
+/// Releasing too early is safe: the MFS change only has to retry, and the catalog keeps the pin of the root.
 async fn drop_leftover(
     host: &dyn PinKeeperHost,
     id: PinId,
@@ -209,8 +209,8 @@ async fn drop_leftover(
     host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| NextRun::Done)
 }
 
-/// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was to renew. Without that
-/// pin, it may be the only one, and stays.
+/// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was meant to renew. If
+/// that pin doesn't exist, the interim pin may be the only one, and is kept.
 async fn drop_interim(
     host: &dyn PinKeeperHost,
     id: PinId,
@@ -227,21 +227,23 @@ async fn drop_interim(
     host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| NextRun::Done)
 }
 
-/// The time between two looks at a pin that waits.
+/// The interval at which a waiting pin is polled.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// How long a pin has to stand still until the leader goes on with the pin: clients and other nodes come first.
+/// How long a pin must make no progress before the leader continues it, so that clients and other nodes get to do so
+/// first.
 const IDLE_TIME: Duration = Duration::from_secs(5);
 
-/// The time between two attempts on a malformed graph. Each attempt is an entry in the log.
+/// The time between two attempts on a malformed DAG. Each attempt is an entry in the log.
 const UNFIT_REST: Duration = Duration::from_secs(60);
 
-/// The standstill after which an interim pin, or a pin of the mutable folders, counts as left over.
+/// The time without progress after which an interim pin or an MFS pin counts as left over.
 const LEFTOVER_TIME: Duration = Duration::from_secs(10);
 const FILLING_LEFTOVER_TIME: Duration = Duration::from_secs(120);
 
-/// Lacking vertices that are looked at to see whether a pin can go on.
+/// The number of missing DAG nodes that are checked to see whether a pin can continue.
 const LACKING_MAX: u64 = 100;
 
-/// A conversion pauses so many times as long as its last step took. Meanwhile clients write, and slower members catch up.
+/// The pause of a conversion, as a multiple of the duration of its last step. Meanwhile clients write, and slower
+/// members catch up.
 const PAUSE_PER_STEP: u32 = 3;

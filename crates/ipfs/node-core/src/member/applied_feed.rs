@@ -1,8 +1,8 @@
 //! The ordered feed of applied entries from the state machine to the data plane.
 //!
-//! Applying an entry and reporting its results are one step, and a view of the rows is opened only between steps: an
-//! answer about rows reflects exactly the entries reported by then. Otherwise a block whose delete is applied but not
-//! yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs them.
+//! Applying an entry and reporting its results are one step, and a view of the rows is opened only between steps: the
+//! result of a row query reflects exactly the entries reported by then. Otherwise a block whose delete is applied but
+//! not yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs them.
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, Table};
@@ -33,21 +33,21 @@ impl<P> AppliedFeed<P> {
         let inputs = self.inputs.lock();
         let (value, told) = step();
         for input in told {
-            // The data plane is gone only when the node is.
+            // The send fails only if the data plane is gone, which means that the node has stopped.
             drop(inputs.send(input));
         }
         value
     }
 
-    /// Answers the data plane's question which of `names` have no row, neither in the state nor in a snapshot in the
-    /// other slot.
+    /// Responds to the data plane's query for which of `names` have no row, neither in the state nor in a snapshot in
+    /// the other slot.
     ///
     /// Entries can be applied during the look-up.
     pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CheckTicket, names: Vec<Multihash>) {
         let row_names = self.in_order(|| (rows.row_names(), Vec::new()));
         let named = row_names.include_many(&names);
-        // Release the view first: a table may let writes wait for open views, and the writer holds the lock that the
-        // answer needs.
+        // Release the view first: a table may let writes wait for open views, and the writer holds the lock that is
+        // needed to send the response.
         drop(row_names);
         let absent = match named {
             Ok(named) => {
@@ -60,9 +60,9 @@ impl<P> AppliedFeed<P> {
                 Vec::new()
             }
         };
-        // Results of entries applied since the look-up reach the data plane before this answer. If an entry since then
-        // created or deleted the row of a block, the data plane has dropped the question. A block that has become an
-        // orphan only since then is checked again before its bytes are reclaimed.
+        // Results of entries applied since the look-up reach the data plane before this response. If an entry since
+        // then created or deleted the row of a block, the data plane has dropped its query for that block. A block that
+        // has become an orphan only since then is checked again before its bytes are reclaimed.
         self.in_order(|| ((), vec![ExchangeInput::RowsChecked { ticket, absent }]));
     }
 }

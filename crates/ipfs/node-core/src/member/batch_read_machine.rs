@@ -1,7 +1,7 @@
 //! A batch of reads as a state machine without I/O.
 //!
-//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), a batch course only names the next step. Its driver carries the
-//! step out: the reader of a node, which waits, or a simulation, which doesn't.
+//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), this machine only returns the next step. The caller
+//! performs the step: either the node's read path, which waits, or a simulation, which doesn't.
 
 use blockraft_catalog::{AsOf, BlockRecord};
 use blockraft_types::{LogIndex, Position};
@@ -12,7 +12,7 @@ use crate::member::read_machine::{ReadBasis, ReplicaView, fresh};
 /// The progress of a batch of reads.
 #[derive(Clone, Debug)]
 pub struct BatchReadMachine {
-    /// The index that must be applied before the first look, unless a proof of freshness replaces it.
+    /// The index that must be applied before the first lookup, unless a proof of freshness replaces it.
     at_least: LogIndex,
     basis: ReadBasis,
     rows: AsOf<Vec<Option<BlockRecord>>>,
@@ -22,15 +22,16 @@ pub struct BatchReadMachine {
 /// The next step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchReadStep {
-    /// Take a read index, wait until the read index and `at_least` are applied here, then go on with [`BatchReadStep::Look`].
+    /// Take a read index, wait until the read index and `at_least` are applied here, then continue with
+    /// [`BatchReadStep::Look`].
     ComeUp {
         /// The index that must also be applied here.
         at_least: LogIndex,
     },
-    /// Look at all rows at one moment, then call [`looked`](BatchReadMachine::looked).
+    /// Look up all rows in one consistent view, then call [`looked`](BatchReadMachine::looked).
     Look,
-    /// The [rows](BatchReadMachine::rows) are final: read the bytes, then call [`finish`](BatchReadMachine::finish), or answer if
-    /// the bytes are already read.
+    /// The [rows](BatchReadMachine::rows) are final: read the bytes, then call [`finish`](BatchReadMachine::finish), or
+    /// respond if the bytes are already read.
     Stand,
 }
 
@@ -61,7 +62,7 @@ impl BatchReadMachine {
         (Self { at_least, basis, rows, stage: BatchReadStage::Reading }, step)
     }
 
-    /// Takes the rows of a look, in the order of the request.
+    /// Reports the rows that the lookup found, in request order.
     pub fn looked(&mut self, rows: AsOf<Vec<Option<BlockRecord>>>) -> BatchReadStep {
         let rests_on_proof = matches!(self.basis, ReadBasis::Freshness(_));
         if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
@@ -95,13 +96,13 @@ impl BatchReadMachine {
         if lacks { BatchReadStep::Look } else { BatchReadStep::Stand }
     }
 
-    /// The rows as of the last look, in the order asked.
+    /// The rows of the last lookup, in request order.
     #[must_use]
     pub fn rows(&self) -> &[Option<BlockRecord>] {
         &self.rows.value
     }
 
-    /// The position of the last look, and of the answer.
+    /// The log position of the last lookup, which is also the position of the response.
     #[must_use]
     pub const fn position(&self) -> Position {
         self.rows.position

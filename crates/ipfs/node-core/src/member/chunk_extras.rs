@@ -1,4 +1,5 @@
-//! What a chunk of a snapshot carries besides rows: the tables of clients, and records of gradual pins.
+//! The content of a snapshot chunk besides its rows: the client tables (sessions and imports), and the records of
+//! gradual pins.
 //!
 //! ```text
 //!  the tables alone, if the chunk has no records
@@ -68,7 +69,7 @@ fn take_with_length(rest: &mut Bytes) -> Result<Bytes, DecodeRecordError> {
     Ok(rest.split_to(length))
 }
 
-/// The tables of clients alone begin with 1 or 2, their own version.
+/// An encoding with only the client tables begins with their own version, 1 or 2.
 const RECORDS_VERSION: u8 = 3;
 
 #[cfg(test)]

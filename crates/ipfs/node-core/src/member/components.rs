@@ -1,7 +1,7 @@
-//! A member without its runtime, built on the content of its disks.
+//! The components of a member without its runtime, built from the content of its disks.
 //!
-//! An assembly has no thread, task, clock or socket. `blockraft_node::start` adds them; a simulator runs the same parts
-//! in virtual time, without a runtime.
+//! The components have no thread, task, clock or socket. `blockraft_node::start` adds those; a simulator runs the same
+//! components in virtual time, without a runtime.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub struct MemberResources<'a> {
     pub identity: Identity,
     /// The group of the node.
     pub group: GroupId,
-    /// The founding members of the group.
+    /// The initial members of the group.
     pub genesis: &'a Membership,
     /// The limits of the data plane.
     pub exchange: crate::payloads::ExchangeConfig,
@@ -50,17 +50,17 @@ pub struct MemberResources<'a> {
 
 /// The parts of a member, each with one owner.
 ///
-/// The gate belongs into a [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by
-/// the machine may run concurrently. The owner performs `effects` in order, and passes `tellings` to the gate in order.
-/// `P` is the handle of the data plane for a block.
+/// The gate belongs in a [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by the
+/// machine may run concurrently. The owner performs `effects` in order, and passes `tellings` to the gate in order. `P`
+/// is the handle of the data plane for a block.
 #[derive(Debug)]
 pub struct MemberComponents<P = BlockPayload> {
     /// The state of the log.
     pub log: LogState,
     /// The configuration in force at the catalog's position, and the index of its entry.
     pub membership: (LogIndex, Membership),
-    /// The bytes of bodies in the log, by the last entry of each piece, for
-    /// [`KeeperReplica::found`](blockraft_driver::Replica::found).
+    /// The size of the entry bodies in the log, in pieces that are each identified by their last entry, for
+    /// [`Replica::found`](blockraft_driver::Replica::found).
     pub log_sizes: Vec<(LogIndex, u64)>,
     /// Rebuilds a snapshot beside the catalog's state.
     pub importer: SnapshotImporter<Arc<dyn Table>>,
@@ -72,9 +72,9 @@ pub struct MemberComponents<P = BlockPayload> {
     pub rows: CatalogReader<Arc<dyn Table>>,
     /// Inlined blocks that are applied and not yet in the block store.
     pub inline: Arc<InlinePending>,
-    /// Answers the data plane's questions about rows, in order with the results of applied entries.
+    /// Responds to the data plane's row queries, in order with the results of applied entries.
     pub told: Arc<AppliedFeed<P>>,
-    /// Inputs for the data plane: the results of applied entries, and answers about rows.
+    /// Inputs for the data plane: the results of applied entries, and responses to row queries.
     pub tellings: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
     pub effects: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
@@ -83,8 +83,8 @@ pub struct MemberComponents<P = BlockPayload> {
     /// The blocks that the log names without containing their bytes. A missing copy in the store is damage, and is
     /// repaired by name.
     pub named: Vec<ReferencedBlock>,
-    /// Whether blocks of the catalog may lack their copy: the lost tail of the log may have held the only copy of
-    /// inlined blocks. A node ignores this, since it searches for missing blocks at every start.
+    /// Whether blocks of the catalog may be missing from the block store: the lost tail of the log may have held the
+    /// only copy of inlined blocks. A node ignores this, since it searches for missing blocks at every start.
     pub is_in_doubt: bool,
 }
 

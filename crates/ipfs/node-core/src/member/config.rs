@@ -1,4 +1,4 @@
-//! The configuration of a node: identity, founding members and limits.
+//! The configuration of a node: identity, initial members and limits.
 
 use core::time::Duration;
 
@@ -27,9 +27,9 @@ pub struct NodeConfig {
     pub identity: Identity,
     /// The group, the same on every member.
     pub group: GroupId,
-    /// The founding members of the group, the same on every node for ever.
+    /// The initial members of the group. They are the same on every node, and never change.
     pub genesis: Membership,
-    /// Whether the node is a founding member.
+    /// Whether the node is an initial member.
     pub origin: Origin,
     /// The seed for the election timeouts. Use a different seed for every node and every start.
     pub seed: u64,
@@ -47,7 +47,7 @@ pub struct NodeConfig {
 /// How a node became a member of its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
-    /// The node is a founding member.
+    /// The node is one of the members that bootstrapped the group.
     InitialMember,
     /// The node joins, or joined, an existing group: it becomes a member through an entry in the group's log.
     Joiner,
@@ -67,14 +67,14 @@ pub struct NodeLimits {
     pub puts_max: usize,
     /// How long a request is retried before it fails. Default 10 s.
     pub request_timeout: Duration,
-    /// How long an import stays open, and prevents collection, after the client stopped keeping the import. Default 10
+    /// How long an import stays open, and prevents garbage collection, after the client stopped renewing it. Default 10
     /// minutes. Use the same value on all nodes: the leader expires imports by its own value, and each node keeps its
     /// imports open by its own.
     pub import_lease: Duration,
 }
 
 impl NodeConfig {
-    /// The defaults for a member of a group with the founding members `genesis`.
+    /// The defaults for a member of a group with the initial members `genesis`.
     #[must_use]
     pub fn new(identity: Identity, genesis: Membership) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! How up to date an answer must be.
+//! How up to date the response to a read must be.
 
 use blockraft_types::{LogIndex, Position};
 
@@ -7,20 +7,20 @@ use blockraft_types::{LogIndex, Position};
 /// The bytes are never in doubt: the name of a block is their hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Consistency {
-    /// The applied state of this replica, however old, without waiting for another node. The position of the answer
-    /// tells its age.
+    /// The applied state of this replica, however old, without waiting for another node. The position of the response
+    /// shows its age.
     Local,
     /// A present block may be stale only with respect to recent deletes, and absence is never stale. The default.
     ///
     /// An up-to-date replica serves a present block at once. Up to date means that the replica has applied a read index
-    /// that it requested less than the shortest election timeout ago. The answer therefore reflects every delete
+    /// that it requested less than the shortest election timeout ago. The response therefore reflects every delete
     /// acknowledged before that time, even on a node that was paused in between or is partitioned without knowing.
     /// "Absent" is returned only after a read index taken for this request was applied here.
     Confirmed {
-        /// The oldest acceptable position: pass the position of your last answer, from any node.
+        /// The oldest acceptable position: pass the position of your last response, from any node.
         at_least: Position,
     },
-    /// The state at a moment between request and answer: always takes a read index first.
+    /// The state at a moment between request and response: always takes a read index first.
     Linearizable,
 }
 

@@ -4,7 +4,7 @@
 //! work. Bodies read from the log after a restart are decoded at their first use.
 //!
 //! Before a proposal, a leader takes the body's digest and then verifies the inlined blocks: it compares them with the
-//! hashed blocks of its own clients, or hashes them. A follower trusts that check if the body still has the digest.
+//! hashed blocks of its own clients, or hashes them. A follower trusts that check if the body still matches the digest.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -61,7 +61,7 @@ impl DecodedBody {
         let requests = batch::decode(body);
         let inlined = requests.iter().flatten().filter_map(inlined_in);
         let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
-        // Checked last, the digest also proves the checksums.
+        // The digest is checked last, so that it also vouches for the checksums.
         (BodyDigest::of(body) == digest).then_some(Self { requests, inlined_count: inlined.len(), inlined })
     }
 
@@ -78,7 +78,7 @@ impl DecodedBody {
 
     /// Decodes the body of `entry`.
     ///
-    /// An entry of consensus itself has no commands.
+    /// Raft's own entries have no commands.
     #[must_use]
     pub fn of(entry: &Entry) -> Self {
         match entry.head.kind {
@@ -109,7 +109,7 @@ impl DecodedBody {
         self.inlined_count > 0
     }
 
-    /// Whether all inlined blocks have the right hash, as found here or by the leader that sent the body.
+    /// Whether all inlined blocks have the right hash, as verified here or by the leader that sent the body.
     #[must_use]
     pub(crate) const fn is_true(&self) -> bool {
         self.inlined.len() == self.inlined_count

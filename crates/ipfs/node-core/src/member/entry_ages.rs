@@ -1,7 +1,7 @@
-//! How old entries of the log are.
+//! Tracks the age of log entries.
 //!
-//! The catalog has no clock. A node therefore notes once in a while how far the log was applied. After a restart, the
-//! notes begin anew, and all entries count as young for a while.
+//! The catalog has no clock, so a node periodically records how far the log was applied. After a restart these samples
+//! start over, and all entries count as recent for a while.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -10,22 +10,22 @@ use blockraft_types::LogIndex;
 
 use crate::member::freshness::MonotonicTime;
 
-/// The last applied entries at several moments.
+/// Samples of the last applied index, each with its time.
 #[derive(Clone, Debug, Default)]
 pub struct EntryAges {
     notes: VecDeque<(MonotonicTime, LogIndex)>,
 }
 
 impl EntryAges {
-    /// Notes the last applied entry. Call this method more often than `age` / 32 passes.
+    /// Records the last applied entry. Call this method at intervals shorter than `age` / 32.
     ///
-    /// `age` is the one that [`older_than`](Self::older_than) is asked for. About 34 notes are kept.
+    /// `age` must be the value that is passed to [`older_than`](Self::older_than). About 34 samples are kept.
     pub fn note(&mut self, now: MonotonicTime, applied: LogIndex, age: Duration) {
         let is_due = |(last, _): &(MonotonicTime, LogIndex)| age / NOTES_PER_AGE <= now.0.saturating_sub(last.0);
         if self.notes.back().is_none_or(is_due) {
             self.notes.push_back((now, applied));
         }
-        // The newest of the notes that are old enough is the best one.
+        // Of the samples that are old enough, only the newest is needed.
         while let Some((second, _)) = self.notes.get(1)
             && age <= now.0.saturating_sub(second.0)
         {
@@ -41,7 +41,7 @@ impl EntryAges {
     }
 }
 
-/// An entry counts as old at most this part of the age too late.
+/// The number of samples per `age`. An entry is recognised as old at most one such interval late.
 const NOTES_PER_AGE: u32 = 32;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Reading an export chunk by chunk.
+//! Reads a snapshot export chunk by chunk.
 //!
-//! A receiver asks for the rows behind a name. Records of gradual pins have no names of their own in that protocol, so
-//! each chunk brings its share of them: with a third of the rows, a third of the records has come. Records that don't
-//! fit follow in further chunks, which marker rows link.
+//! A receiver asks for the rows after a block name. That protocol can't address the records of gradual pins, so each
+//! chunk carries a proportional share of them: with a third of the rows, a third of the records has been sent. Records
+//! that don't fit follow in further chunks, which are linked by marker rows.
 
 use std::collections::VecDeque;
 
@@ -26,7 +26,7 @@ pub struct ExportReader<'a> {
     ends: VecDeque<ChunkBoundary>,
 }
 
-/// A place between two chunks.
+/// The position between two chunks.
 #[derive(Clone, Debug, Default)]
 struct ChunkBoundary {
     /// The last row.
@@ -48,7 +48,7 @@ impl<'a> ExportReader<'a> {
         Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
     }
 
-    /// The chunk with the rows behind `after`; `None` if the reader has forgotten that place.
+    /// The chunk with the rows that follow `after`; `None` if the reader has forgotten that position.
     ///
     /// Chunks are read in order, and the last ones may be read again.
     ///
@@ -72,7 +72,7 @@ impl<'a> ExportReader<'a> {
         let records_left = self.records.saturating_sub(begin.records);
         let rows_max = match records_left {
             0 => rows_max,
-            // Fewer rows where many records share them.
+            // Send fewer rows if their share of the records would be too large.
             _ => rows_max.min(usize::try_from(RECORDS_MAX * rows_left / records_left).unwrap_or(rows_max)).max(1),
         };
         let mut chunk = chunk_of(after, self.export.rows(after, rows_max)?, payload_bytes_max);
@@ -103,7 +103,7 @@ impl<'a> ExportReader<'a> {
         Ok(Some(chunk))
     }
 
-    /// The first `count` records behind the record `after`; fewer, with [`MoreRows::More`], if they don't fit.
+    /// The first `count` records that follow the record `after`; fewer, with [`MoreRows::More`], if they don't fit.
     fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, MoreRows), RowError> {
         let mut records = Vec::new();
         let mut bytes = 0;
@@ -128,11 +128,11 @@ impl<'a> ExportReader<'a> {
 /// The most records in a chunk with several rows.
 const RECORDS_MAX: u64 = 8_192;
 
-/// A chunk with so many bytes of records takes no further page of them. A page ends at the same size, so a chunk has up to
-/// about twice as much.
+/// Once a chunk has this many bytes of records, no further page of records is added. A page has the same limit, so a
+/// chunk holds up to about twice as much.
 const RECORD_BYTES_MAX: usize = blockraft_catalog::pin_records::PAGE_BYTES_MAX;
 
-/// How many ends of chunks the reader remembers. A receiver asks for one chunk at a time.
+/// How many chunk boundaries the reader remembers. A receiver asks for one chunk at a time.
 const ENDS_MAX: usize = 4;
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 //! reconciles log and catalog, as at a start. The catalog may know the configuration that the log has compacted. The
 //! catalog may also be ahead of the log, if the end of the log is lost or if a crash prevented the reset of the log.
 //!
-//! After the recovery the member starts normally. The marks that peers remember are from lower terms, so the member
-//! passes the rollback check.
+//! After the recovery the member starts normally. The high-water marks that peers remember are from lower terms, so the
+//! member passes the rollback check.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ pub struct StoppedMember<'a> {
     pub incarnation: Incarnation,
     /// The group of the member.
     pub group: GroupId,
-    /// The founding members of the group.
+    /// The initial members of the group.
     pub genesis: &'a Membership,
     /// The table of the catalog.
     pub table: Arc<dyn Table>,
@@ -47,7 +47,7 @@ pub struct StoppedMember<'a> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SurveyError {
-    /// The log begins with another cluster or other founding members.
+    /// The log belongs to another cluster, or to a group with other initial members.
     #[error("the log belongs to another cluster or other initial members")]
     ForeignLog,
     /// The catalog couldn't be opened.
@@ -74,7 +74,7 @@ pub enum RecoverError {
     /// The recovery is not allowed, or not necessary. No data was changed.
     #[error(transparent)]
     Refused(#[from] RecoveryRefusal),
-    /// Bodies in the log couldn't be read that may hold the only copy of a block.
+    /// Log entries that may hold the only copy of a block couldn't be read.
     #[error("reading the log")]
     ReadLog(#[source] ReadError),
     /// The inlined blocks of the log couldn't be stored.
@@ -92,7 +92,7 @@ pub enum RecoverError {
 }
 
 impl StoppedMember<'_> {
-    /// Describes the remains of the group on this member.
+    /// Describes the state of the group that survives on this member.
     ///
     /// `log` is the loaded state of its log.
     ///

@@ -1,4 +1,4 @@
-//! The meaning of the leader's answer to a batch of commands.
+//! Interprets the leader's response to a batch of commands.
 
 use blockraft_catalog::AnyOutcome;
 use blockraft_driver::forwarding::forward_result_of;
@@ -34,7 +34,7 @@ pub enum BatchOutcome {
 }
 
 impl BatchOutcome {
-    /// The fate of a batch without a known or reachable leader.
+    /// The outcome of a batch that wasn't sent, because no leader is known or reachable.
     #[must_use]
     pub const fn unsent(leader: Option<NodeId>) -> Self {
         Self::NotProposed { reason: NotProposed::NotLeader, leader }
@@ -43,7 +43,7 @@ impl BatchOutcome {
     /// Checks whether a node in this role can propose a forwarded batch.
     ///
     /// # Errors
-    /// The answer to the sender, if the node doesn't lead.
+    /// The response to the sender, if the node doesn't lead.
     pub const fn refused_by(role: RoleStatus) -> Result<(), Self> {
         match role.role {
             Role::Leader => Ok(()),
@@ -51,7 +51,7 @@ impl BatchOutcome {
         }
     }
 
-    /// Converts the driver's answer to a proposal on this node.
+    /// Converts the driver's result for a proposal on this node.
     #[must_use]
     pub fn of_proposal(proposed: Result<CommittedProposal<Vec<AnyOutcome>>, ProposeError>) -> Self {
         match proposed {
@@ -68,7 +68,7 @@ impl BatchOutcome {
         }
     }
 
-    /// Converts the leader's answer to a forwarded batch.
+    /// Converts the leader's response to a forwarded batch.
     #[must_use]
     pub fn of_reply(result: ForwardResult) -> Self {
         match result {
@@ -81,7 +81,7 @@ impl BatchOutcome {
         }
     }
 
-    /// The leader's answer to a forwarded batch.
+    /// The leader's response to a forwarded batch.
     #[must_use]
     pub fn into_reply(self) -> ForwardResult {
         match self {
@@ -93,7 +93,7 @@ impl BatchOutcome {
         }
     }
 
-    /// The fate of one command of the batch, by its index from 0.
+    /// The outcome of one command of the batch, by its index from 0.
     #[must_use]
     pub fn of_command(&self, number: u32) -> CommandOutcome {
         match self {

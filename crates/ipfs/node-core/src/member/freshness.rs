@@ -2,13 +2,13 @@
 //!
 //! If a read index is confirmed and applied here, this replica holds every write acknowledged before the read index was
 //! *requested*. The proof carries the time of the request, by this node's own clock, and holds for one election timeout
-//! from then. An answer based on the proof therefore lacks no older write, whatever happens to the leadership, other
-//! clocks or message delays.
+//! from then. A response based on the proof therefore includes every older write, whatever happens to the leadership,
+//! other clocks or message delays.
 //!
 //! The time at which a heartbeat is processed would prove less. While a process is paused, heartbeats wait in sockets
 //! and queues, and look new afterwards; and a message from the leader alone doesn't prove that the sender still leads.
-//! The clock must not count ticks, since a paused process has none, and must go on while the process is paused or the
-//! machine sleeps. The caller passes the time in.
+//! The clock must not count ticks, since a paused process has none, and must keep running while the process is paused
+//! or the machine sleeps. The caller passes the time in.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
@@ -20,15 +20,15 @@ use parking_lot::{Mutex, MutexGuard};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MonotonicTime(pub Duration);
 
-/// The proof of freshness and the highest answer of this node, shared by all reads.
+/// The node's freshness proof and the highest log index that it has returned in a response, shared by all reads.
 #[derive(Debug)]
 pub struct ReadFreshness {
     /// The lifetime of a proof.
     lifetime: Duration,
-    /// When the newest read index was requested that is confirmed and applied here. `None` after a start: a restart
+    /// The request time of the newest read index that is confirmed and applied here. `None` after a start: a restart
     /// must not take a node back in time.
     proven: Mutex<Option<MonotonicTime>>,
-    /// The highest index in any answer of the node, including writes that the leader applied before the node did.
+    /// The highest index in any response of the node, including writes that the leader applied before the node did.
     returned: AtomicU64,
 }
 
@@ -62,18 +62,18 @@ impl ReadFreshness {
 
     /// Whether `proof` itself is still valid at `now`.
     ///
-    /// A newer proof doesn't cover earlier looks at the catalog.
+    /// A newer proof doesn't cover earlier catalog lookups.
     #[must_use]
     pub fn holds(&self, proof: FreshnessProof, now: MonotonicTime) -> bool {
         now.0.saturating_sub(proof.asked.0) < self.lifetime
     }
 
-    /// Records the position of an answer before the node returns it.
+    /// Records the position of a response before the node returns it.
     pub fn returned(&self, position: Position) {
         self.returned.fetch_max(position.index.0, Ordering::AcqRel);
     }
 
-    /// The highest index of any answer so far.
+    /// The highest index of any response so far.
     #[must_use]
     pub(crate) fn highest_returned(&self) -> LogIndex {
         LogIndex(self.returned.load(Ordering::Acquire))

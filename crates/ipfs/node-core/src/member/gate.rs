@@ -40,13 +40,13 @@ pub struct NodeGate<P = BlockPayload> {
     /// separate and possibly faster channel.
     told: LogIndex,
     ticks: u64,
-    /// The tick since which the store lacks room.
+    /// The tick since which the store has been full.
     full_since: Option<u64>,
-    /// The tick at which the trace reports room again, if the store was full.
+    /// If the store was full: the tick at which an event reports that it has free space again.
     full_until: Option<u64>,
-    /// Whether entries wait because the store has no room for their inlined blocks.
+    /// Whether entries wait because the store has no space for their inlined blocks.
     holds_inlined: bool,
-    /// Whether the trace has reported that the present snapshot doesn't fit.
+    /// Whether an event has reported that the current snapshot doesn't fit in the store.
     is_too_small: bool,
     bodies: Arc<DecodedBodies>,
 }
@@ -147,7 +147,8 @@ impl<P: MemberPayload> NodeGate<P> {
         self.drain();
     }
 
-    /// Logs once when the store becomes full, and once when it has room again. Then waiting entries are checked again.
+    /// Logs once when the store becomes full, and once when it has free space again. Then waiting entries are checked
+    /// again.
     fn monitor_capacity(&mut self) {
         self.exchange
             .monitor_capacity(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
@@ -178,7 +179,8 @@ impl<P: MemberPayload> NodeGate<P> {
         names.iter().for_each(|named| self.inline.want(&named.name));
     }
 
-    /// Whether the store has only just become full. The same put may have filled the peers, whose notices are under way.
+    /// Whether the store has only just become full. The same put may have filled the peers, whose full-store notices
+    /// may still be in flight.
     fn awaits_notices(&self) -> bool {
         self.full_since.is_none_or(|since| self.ticks < since + NOTICE_TICKS)
     }
@@ -200,8 +202,8 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     type Event = ExchangeInput<P>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
-        // A full store takes no bodies: above the limit for inlined blocks, further entries with such blocks wait in
-        // front of the log, in order.
+        // A full store accepts no inlined blocks: above the limit for inlined blocks, further entries with such blocks
+        // wait in front of the log, in order.
         let may_inline = !self.lacks_space_for_inline();
         let decoded = entries.iter().map(|entry| (entry, self.bodies.of(entry)));
         let storable = decoded.take_while(|(_, body)| may_inline || !body.has_inlined());
@@ -221,7 +223,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         if !body.is_true() {
             return Admission::Refuse(GateRefusal::Never("an inlined block doesn't match its multihash"));
         }
-        // Every member has to store the blocks of committed entries. Deletes make room.
+        // Every member has to store the blocks of committed entries. Deletes free space.
         if self.exchange.is_full() && body.has_inlined() {
             if self.awaits_notices() && self.exchange.peers_have_space() {
                 return Admission::Refuse(GateRefusal::Later(
@@ -330,7 +332,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     }
 
     fn is_obstructed(&self) -> bool {
-        // Without a quorum that has room, no other leader could take puts either.
+        // Unless a quorum has free space, no other leader could accept puts either.
         let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_space();
         gives_way || self.exchange.is_stalled()
     }
@@ -372,10 +374,10 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
 /// Ticks between two status reports of the data plane.
 const STATUS_TICKS: u64 = 10;
 
-/// Ticks that a newly full leader waits before it hands over.
+/// Ticks that a leader whose store has just become full waits before it transfers leadership.
 const NOTICE_TICKS: u64 = 20;
 
-/// Ticks with room until the trace reports room again.
+/// How many ticks the store must have free space before an event reports that.
 const FULL_STORE_TICKS: u64 = 1_000;
 
 #[cfg(test)]

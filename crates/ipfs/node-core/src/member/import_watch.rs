@@ -1,11 +1,11 @@
-//! Detection of abandoned imports, which would prevent collection for ever.
+//! Detection of abandoned imports, which would prevent garbage collection for ever.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use blockraft_types::{ImportId, LogIndex};
 
-/// The open imports, with the entry that last kept each import and the time of its first sighting.
+/// The open imports, each with the entry that last renewed it and the time when that renewal was first seen.
 #[derive(Debug, Default)]
 pub struct ImportWatch {
     seen: BTreeMap<ImportId, (LogIndex, Duration)>,
@@ -13,11 +13,11 @@ pub struct ImportWatch {
 }
 
 impl ImportWatch {
-    /// Returns the open imports that were not kept for `lease`.
+    /// Returns the open imports that were not renewed for `lease`.
     ///
-    /// `open` lists all open imports, with the last entry that kept each import. `now` is a monotonic clock of this
-    /// process. A new watch has no observations yet. After a gap of more than half a lease between two looks, the watch
-    /// drops its observations: the cause of the gap may also have prevented clients from keeping their imports.
+    /// `open` lists all open imports, each with the last entry that renewed it. `now` is a monotonic clock of this
+    /// process. A new watch has no observations yet. After a gap of more than half a lease between two calls, the watch
+    /// drops its observations: the cause of the gap may also have prevented clients from renewing their imports.
     pub fn look(
         &mut self,
         now: Duration,
@@ -44,7 +44,7 @@ impl ImportWatch {
         due
     }
 
-    /// The time since the first look that saw the last renewal of an import; `None` if no look has seen the import.
+    /// The time since the last renewal of an import was first seen; `None` if the import hasn't been seen.
     #[must_use]
     pub fn idle_for(&self, import: ImportId, now: Duration) -> Option<Duration> {
         self.seen.get(&import).map(|(_, since)| now.saturating_sub(*since))

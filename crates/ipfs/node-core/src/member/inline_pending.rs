@@ -26,10 +26,10 @@ pub struct InlinePending {
 
 #[derive(Debug, Default)]
 struct PendingState {
-    /// The blocks of an entry lie next to each other, which saves misses of the processor's caches.
+    /// Keeps the blocks of one entry adjacent in memory, which reduces CPU cache misses.
     blocks: IndexMap<Multihash, PendingBlock, RandomState>,
     bytes: usize,
-    /// Whether the store recently had no room.
+    /// Whether the store recently had no free space.
     store_full: bool,
     /// Set when the node stops: no more blocks will be stored, so no thread may wait.
     closed: bool,
@@ -50,8 +50,8 @@ impl InlinePending {
         Self { state: Mutex::default(), space_freed: Condvar::new(), wanted: Notify::new(), bytes_max }
     }
 
-    /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after
-    /// the data plane has heard of all previously added blocks: it doesn't store unknown blocks, and the wait would
+    /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after the
+    /// data plane has been notified of all previously added blocks: it doesn't store unknown blocks, and the wait would
     /// never end.
     pub(crate) fn wait_for_space(&self) {
         self.space_freed.wait_while(&mut self.lock(), |state| !state.has_space(self.bytes_max));
@@ -142,8 +142,8 @@ impl InlinePending {
         self.lock().blocks.get(multihash).is_some_and(|pending| !pending.is_wanted)
     }
 
-    /// Resolves if something has begun to wait for a pending block since the last call. For the one caller that delays
-    /// writes.
+    /// Resolves if something has begun to wait for a pending block since the last call. Only the one task that delays
+    /// writes may call this.
     pub async fn wanted(&self) {
         self.wanted.notified().await;
     }

@@ -1,4 +1,4 @@
-//! Whether a node may take part again after its log lost the tail.
+//! Checks whether a node may rejoin its group after its log has lost its last entries.
 //!
 //! Check before the first write to the log: a refusal must leave the evidence unchanged.
 

@@ -135,7 +135,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {
         self.flusher.flush().map_err(|source| FlushError { source: Box::new(source) })?;
-        // The machine is the only writer: no entry was applied since the flush began.
+        // This state machine is the only writer: no entry was applied since the flush began.
         Ok(self.anchor())
     }
 

@@ -1,8 +1,8 @@
-//! The commit of changes to the mutable folders, as a state machine without I/O.
+//! The commit of MFS changes, as a state machine without I/O.
 //!
-//! The caller has read the root, and has applied the changes in memory. What each change has seen there, also a refusal,
-//! counts only after [`CommitOutcome::Done`]. An error of a step ends the course: after an unknown outcome, the changes must
-//! not be applied again.
+//! The caller has read the root, and has applied the changes in memory. The result of each change, including a refusal,
+//! is valid only after [`CommitOutcome::Done`]. An error in a step ends the attempt: after an unknown outcome, the
+//! changes must not be applied again.
 
 use blockraft_catalog::{DagOutcome, MfsCommit, ReferenceTarget, RequestCommand};
 
@@ -29,21 +29,21 @@ pub enum RootPinMode {
 pub enum MfsCommitStep {
     /// Read the root with a new read index, and call [`confirmed`](MfsCommitMachine::confirmed).
     Confirm,
-    /// Give the root a complete pin of the folders, and call [`pinned`](MfsCommitMachine::pinned).
+    /// Give the root a complete MFS pin, and call [`pinned`](MfsCommitMachine::pinned).
     Pin(ReferenceTarget),
-    /// Carry the command out in a new turn, behind the puts of the new blocks. Once all are settled, call
-    /// [`committed`](MfsCommitMachine::committed).
+    /// Execute the command under a new request id, after the puts of the new blocks. Once all of them have an outcome,
+    /// call [`committed`](MfsCommitMachine::committed).
     Commit(RequestCommand),
     /// The attempt is finished.
     Respond(CommitOutcome),
 }
 
-/// The end of an attempt.
+/// The outcome of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitOutcome {
     /// The changes have taken effect.
     Done {
-        /// Whether the pin of the former root may need further steps of its release.
+        /// Whether releasing the pin of the previous root may need more steps.
         is_releasing: bool,
     },
     /// No effect: apply the changes to the latest root.
@@ -92,7 +92,7 @@ impl MfsCommitMachine {
                 CommitOutcome::Done { is_releasing: pin_mode == RootPinMode::PinFirst }
             }
             (DagOutcome::PinReleasing, RootPinMode::OneCommand) => CommitOutcome::Done { is_releasing: true },
-            // Any node may release a pin of the folders before the reference names its root.
+            // Any node may release an MFS pin before the reference names its root.
             (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => {
                 CommitOutcome::Raced
             }

@@ -1,4 +1,4 @@
-//! Decisions that trade a short wait or a longer way for less work. The caller passes the time.
+//! Policies that accept a short delay or a longer path in exchange for less work. The caller passes in the time.
 //!
 //! The module is public only for the node and the simulator, and may change in any release.
 

@@ -1,7 +1,7 @@
-//! A request for a pin as a state machine without I/O.
+//! A pin request as a state machine without I/O.
 //!
-//! Requests with the same root, mode and name share one pin. A request may act on old knowledge, so it never releases
-//! that pin itself: the catalog decides whether the pin of a failed request goes.
+//! Requests with the same root, mode and name share one pin. A request may act on stale state, so it never releases
+//! that pin itself: the catalog decides whether the pin of a failed request is removed.
 
 use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Notes, PinId, RequestCommand};
 
@@ -15,11 +15,11 @@ pub struct PinMachine {
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PinStep {
-    /// Carry the command out in the turn of the request, and call [`added`](PinMachine::added).
+    /// Execute the command under the client's request id, and call [`added`](PinMachine::added).
     Add(RequestCommand),
     /// Advance the pin, record the links that the pin lacks, and call [`filled`](PinMachine::filled).
     Fill(PinId),
-    /// Carry the command out, and call [`abandoned`](PinMachine::abandoned).
+    /// Execute the command, and call [`abandoned`](PinMachine::abandoned).
     Abandon(PinId, DagCommand),
     /// The attempt is finished.
     Respond(PinAttemptOutcome),
@@ -31,7 +31,7 @@ pub enum PinStep {
 pub enum PinFillOutcome {
     /// The pin holds all its blocks.
     Complete,
-    /// The time of the attempt is over.
+    /// The attempt ran out of time before the pin was complete.
     InPart,
     /// The pin was removed, or another request has abandoned it.
     Gone,
@@ -39,7 +39,7 @@ pub enum PinFillOutcome {
     Failed,
 }
 
-/// The end of an attempt.
+/// The outcome of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PinAttemptOutcome {
     /// The pin is set.
@@ -47,9 +47,10 @@ pub enum PinAttemptOutcome {
         /// Whether the root had such a pin before.
         already: bool,
     },
-    /// The client has to ask again, in a new turn. Only the client knows whether another node has answered meanwhile.
+    /// The client has to retry with a new request id. Only the client knows whether another node has responded in the
+    /// meantime.
     Again,
-    /// The request fails for the reason that the steps found.
+    /// The request fails with the error that occurred while the pin was filled.
     Failed,
     /// The catalog has refused the request with this outcome.
     Refused(DagOutcome),
@@ -74,7 +75,7 @@ impl PinMachine {
         }
     }
 
-    /// Reports how far the pin has come.
+    /// Reports the result of filling the pin.
     #[must_use]
     pub fn filled(&self, pin: PinId, filled: PinFillOutcome) -> PinStep {
         match filled {

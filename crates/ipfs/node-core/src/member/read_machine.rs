@@ -1,8 +1,8 @@
 //! A read of one block as a state machine without I/O.
 //!
-//! A read course names the next step, given the results so far. The course never waits, so a simulator reads by the
-//! same rules as a node. This module implements the guarantee of `Confirmed`: presence may be stale only with respect
-//! to deletes younger than an election timeout, absence never.
+//! The machine returns the next step, given the results so far. It never waits, so a simulator reads by the same rules
+//! as a node. This module implements the guarantee of `Confirmed`: presence may be stale only with respect to deletes
+//! younger than an election timeout, absence never.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub enum ReadStep {
     },
     /// Read this node's own copy, then call [`copied`](ReadMachine::copied).
     Copy,
-    /// The copy is missing or damaged: get a good copy from a peer, then go on with [`ReadStep::Copy`].
+    /// The copy is missing or damaged: get a good copy from a peer, then continue with [`ReadStep::Copy`].
     Repair {
         /// The length of the block in its row.
         length: u32,
@@ -62,7 +62,7 @@ pub struct FoundBlock {
     pub block: Option<Block>,
 }
 
-/// The state of the node that a course reads at each step.
+/// The state of the node that a read's state machine reads at each step.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaView<'a> {
     /// The applied rows of this replica.
@@ -83,17 +83,17 @@ enum ReadStage {
     Doubting(Block),
 }
 
-/// The justification for an answer from the catalog.
+/// Why the result of a catalog lookup is recent enough to be returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadBasis {
     /// The look-up satisfies the requested consistency at any later time.
     Sufficient,
-    /// A proof of freshness, taken before the look-up. The proof must still be valid when the answer is given.
+    /// A proof of freshness, taken before the look-up. The proof must still be valid when the response is returned.
     Freshness(FreshnessProof),
 }
 
 impl ReadMachine {
-    /// A read that has yet to [begin](Self::begin).
+    /// Creates a read. Call [begin](Self::begin) next.
     #[must_use]
     pub const fn new(multihash: Multihash, consistency: Consistency, want: ReadScope) -> Self {
         Self { multihash, consistency, want, state: ReadStage::Coming }

@@ -47,7 +47,7 @@ pub struct ReferencedBlock {
 pub(crate) struct ReplayResults {
     /// The blocks that the log names without containing their bytes.
     pub(crate) beside: Vec<ReferencedBlock>,
-    /// The bytes of bodies in the log, by the last entry of each piece.
+    /// The size of the entry bodies in the log, in pieces that are each identified by their last entry.
     pub(crate) sizes: Vec<(LogIndex, u64)>,
 }
 

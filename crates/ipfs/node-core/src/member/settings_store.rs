@@ -1,4 +1,5 @@
-//! Reads and changes the [records](blockraft_catalog::settings_records) of a setting, beside other readers and writers.
+//! Reads and changes the [records](blockraft_catalog::settings_records) of a setting, concurrently with other readers
+//! and writers.
 
 use core::fmt::Display;
 
@@ -11,12 +12,12 @@ use blockraft_types::LogIndex;
 use futures::{TryStreamExt, stream};
 use tracing::debug;
 
-/// The references of a cluster. No read is older than an earlier one.
+/// The references of a cluster. Reads are monotonic: none returns older state than an earlier read.
 pub trait SettingsStore: Sync {
     /// A failed request.
     type Error: Display + Send;
 
-    /// A target, and the entry that set it.
+    /// Returns the target of a reference, and the entry that set it.
     fn get(&self, name: String) -> impl Future<Output = Result<Option<(Cid, LogIndex)>, Self::Error>> + Send;
 
     /// The references with a prefix, by name.
@@ -31,7 +32,7 @@ pub trait SettingsStore: Sync {
         self.list(prefix)
     }
 
-    /// Returns whether the reference was as expected.
+    /// Performs a compare-and-swap. Returns whether the reference had the expected target.
     fn change(&self, change: SettingChange) -> impl Future<Output = Result<bool, Self::Error>> + Send;
 }
 
@@ -55,10 +56,10 @@ pub enum SettingsError<E> {
     Store(E),
 }
 
-/// A key at one moment.
+/// The stored state of one setting at one moment.
 #[derive(Debug)]
 pub struct SettingValue {
-    /// The head, if the key has one.
+    /// The head record, if the key has one.
     pub record: Option<Cid>,
     /// The head that claims a new generation and keeps the value.
     pub claim: KeyRecord,
@@ -81,7 +82,7 @@ pub async fn read<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue
             texts.push(run.join(parts.into_iter().map(|(_, part)| ReferenceTarget(part))));
         }
         found.texts = texts.into_iter().collect();
-        // A missing part means damage only if the head names it again.
+        // A missing part means damage only if the head record still names it when read again.
         if found.texts.is_some() || tried.as_ref() == Some(&runs) {
             return Ok(found);
         }
@@ -147,7 +148,7 @@ async fn move_head<S: SettingsStore>(
 ) -> Result<(), SettingsError<S::Error>> {
     let change = SettingChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
     let has_moved = store.change(change).await.map_err(SettingsError::Store)?;
-    // An overtaken writer thus removes its own parts. The next change removes what stays.
+    // A writer that lost a race thus removes its own parts. The next change removes any that remain.
     if let Err(SettingsError::Store(error)) = remove_old_parts(store, key).await {
         debug!(key, %error, "old_setting_not_removed");
     }
@@ -192,5 +193,5 @@ async fn change_part<S: SettingsStore>(
 
 const REQUESTS_MAX: usize = 32;
 
-/// How often a value is read while changes overtake the reader.
+/// The maximum number of attempts to read a value that keeps changing during the read.
 const READS_MAX: usize = 4;

@@ -46,7 +46,7 @@ pub(crate) fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, RowError> {
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
 }
 
-/// The rows of `chunk` that name blocks. Another row only marks a place among the records of gradual pins.
+/// The rows of `chunk` that name blocks. Any other row only marks a position among the records of gradual pins.
 pub(crate) fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &ManifestRow> {
     chunk.rows.iter().filter(|row| !is_marker(row))
 }
@@ -58,7 +58,7 @@ pub enum SnapshotImportJob {
     Import(SnapshotChunk),
     /// Make all rows durable.
     Seal(SnapshotManifest),
-    /// Empty the slot that isn't in force.
+    /// Empty the catalog's inactive slot.
     Clear,
 }
 
@@ -67,7 +67,7 @@ pub enum SnapshotImportJob {
 /// Blocks the thread.
 ///
 /// # Errors
-/// Every error stops the member: the content of the slot that isn't in force is unknown.
+/// Every error stops the member: the content of the catalog's inactive slot is unknown.
 pub fn perform<P>(
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     job: SnapshotImportJob,
@@ -83,7 +83,7 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk
     if chunk.after.is_none() {
         importer.restart();
     }
-    // The first marker ends the blocks.
+    // No block rows follow the first marker row.
     if !chunk.after.is_some_and(names_marker) {
         let rows: Vec<ExportRow> = block_rows(chunk).map(export_row).collect();
         importer.put(&rows, chunk.rest == MoreRows::Nothing || chunk.rows.last().is_some_and(is_marker))?;
@@ -156,7 +156,7 @@ pub enum ChunkError {
     /// The rows can't be read.
     #[error("reading a chunk's rows")]
     Rows(#[from] DecodeRowsError),
-    /// The sessions, the imports or a bond can't be decoded.
+    /// The sessions, the imports or the block refs of a row can't be decoded.
     #[error("reading a snapshot chunk's links, pins, sessions or imports")]
     Record(#[from] DecodeRecordError),
 }

@@ -1,4 +1,4 @@
-//! The reasons for a node not to start.
+//! The errors that keep a node from starting.
 
 use blockraft_catalog::catalog::OpenError;
 use blockraft_driver::ReconcileError;
@@ -16,7 +16,7 @@ use crate::payloads::config::ConfigError;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The node isn't among the founding members of its group, and isn't configured to join.
+    /// The node isn't among the initial members of its group, and isn't configured to join.
     #[error("node {node} is not a member of the group that it is joining")]
     NotAMember {
         /// The node.
@@ -72,7 +72,7 @@ pub enum StartError {
         #[source]
         source: ReadError,
     },
-    /// The log begins with another cluster or other founding members than the configuration.
+    /// The log belongs to another cluster, or to a group with other initial members, than the configuration says.
     #[error("the log belongs to another cluster or other initial members: it begins with {found:?}, not {expected:?}")]
     ForeignLog {
         /// The chain digest at the start of the log.

@@ -1,10 +1,10 @@
 //! The selection of commands that share a log entry.
 //!
 //! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
-//! batch with other commands: a refusal would also hit the deletes that make room, and the commands that open the
-//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts: each follows the
-//! puts of its blocks. Commands for a bucket are apart because they pass gates that stop other writes, and
-//! [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
+//! batch with other commands: a refusal would also hit the deletes that free space, and the commands that open the
+//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts: each follows
+//! the puts of its blocks. Bucket commands are batched separately because they pass checks that stop other writes, and
+//! so is [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
 use blockraft_catalog::{AnyCommand, Command, DagCommand, Request, RequestCommand};
@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use crate::member::config::NodeLimits;
 
-/// A command waiting for a place in an entry, and the receiver of its result.
+/// A command that waits to be batched into an entry, and the receiver of its result.
 #[derive(Clone, Debug)]
 pub struct QueuedCommand<T> {
     /// The command.
@@ -32,7 +32,7 @@ pub struct ReadyBatch<T> {
     pub refused: Vec<T>,
 }
 
-/// The commands that may share a batch.
+/// A class of commands that may share a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BatchKind {
     Put,

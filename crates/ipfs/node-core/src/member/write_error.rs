@@ -20,7 +20,7 @@ pub enum WriteError {
     NotProposed {
         /// How long the node tried.
         within: Duration,
-        /// The last obstacle.
+        /// Why the last attempt failed.
         reason: NotProposedReason,
         /// The leader, as far as this node knows.
         leader: Option<NodeId>,
@@ -31,13 +31,13 @@ pub enum WriteError {
         /// Why the outcome is unknown.
         reason: &'static str,
     },
-    /// The session of the command has expired, and this call wrote no data. An earlier call with the same turn may have
-    /// written, if its outcome was unknown.
+    /// The session of the command has expired, and this call wrote no data. An earlier call with the same request id
+    /// may have written, if its outcome was unknown.
     #[error("the session has expired; nothing was written")]
     SessionExpired,
-    /// The turn was already used for a command of another kind. This command was not carried out, and never will be in
-    /// this turn. A session records the outcomes of its turns but not their blocks, so a client must never use a turn for
-    /// two different commands of one kind.
+    /// The request id was already used for a command of another kind. This command was not executed, and never will be
+    /// under this id. A session records the outcomes of its requests but not their blocks, so a client must never use
+    /// one request id for two different commands of one kind.
     #[error("the sequence number was used for another command, with the outcome {outcome:?}; nothing was written")]
     RequestIdTaken {
         /// The outcome of the earlier command.
@@ -80,13 +80,13 @@ impl WriteError {
 }
 
 impl From<ForeignOutcome> for WriteError {
-    /// The outcome belongs to another command, so the fate of the requested command is unknown.
+    /// The outcome belongs to another command, so the outcome of the requested command is unknown.
     fn from(_: ForeignOutcome) -> Self {
         Self::Unknown { reason: "the response has the outcome of another command" }
     }
 }
 
-/// The time limit in words, except for obstacles that are reported before the limit.
+/// The timeout as text for the error message, except for failures that are reported before the timeout.
 fn time_limit(within: Duration, reason: NotProposedReason) -> String {
     if matches!(reason, NotProposedReason::DiskFull | NotProposedReason::Replaced | NotProposedReason::Superseded) {
         String::new()

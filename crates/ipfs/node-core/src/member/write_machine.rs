@@ -1,12 +1,12 @@
 //! A write as a state machine without I/O.
 //!
-//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), a write course only names the next step. Its driver carries the
-//! step out and reports the result: the writer of a node, which waits, or a simulation, which doesn't.
+//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), this machine only returns the next step. The caller
+//! performs the step and reports the result: either the node's write path, which waits, or a simulation, which doesn't.
 //!
 //! Two rules prevent lost and repeated writes. A command that is certainly in no log may be submitted again. A command
-//! with an unknown fate may be submitted again only if a session carries it out once, or if the command is
-//! [idempotent](AnyCommand::is_idempotent). From then on the course never answers "not written", since the first attempt
-//! may have succeeded.
+//! with an unknown outcome may be submitted again only if a session ensures that it is executed only once, or if the
+//! command is [idempotent](AnyCommand::is_idempotent). From then on the machine never responds with "not written",
+//! since the first attempt may have succeeded.
 
 use core::time::Duration;
 
@@ -35,12 +35,12 @@ pub struct WriteMachine {
     /// The position at which the block was confirmed visible, if it was.
     present: Option<Position>,
     inline_bytes_max: u32,
-    /// A longer block is inlined only if this node has no room to spread the block.
+    /// A block longer than this is inlined only if this node has no capacity to replicate it outside the log.
     divert_above: u32,
     within: Duration,
     deadline: MonotonicTime,
     pause: Duration,
-    /// Why the fate of an earlier attempt is unknown; `None` if no attempt is open.
+    /// Why the outcome of an earlier attempt is unknown; `None` if no attempt is open.
     left_open: Option<&'static str>,
 }
 
@@ -53,7 +53,7 @@ enum PutBytes {
     Here(Block),
     /// The bytes are being replicated, although the limits allow inlining.
     Diverted(Block),
-    /// The bytes are inlined, because this node had no room to replicate them.
+    /// The bytes are inlined, because this node had no capacity to replicate them.
     InlinedInstead,
     /// The block is visible with a complete copy here, so most likely every member has a copy: first submit the entry
     /// without bytes.
@@ -68,11 +68,11 @@ pub enum WriteStep {
     Confirm,
     /// Read this node's copy of the block, repair a damaged copy, and call [`checked`](WriteMachine::checked).
     CheckCopy,
-    /// Wait until this node has room for the write, then call [`admitted`](WriteMachine::admitted). The time limit of
-    /// the request starts then.
+    /// Wait until this node has capacity for the write, then call [`admitted`](WriteMachine::admitted). The request's
+    /// timeout starts then.
     Admit,
     /// Make the bytes durable on a commit quorum that includes the leader, and call [`spread`](WriteMachine::spread).
-    /// The bytes are held until the course has an answer.
+    /// The bytes are held until the machine returns its response.
     Spread(Block),
     /// Put the command into an entry, and call [`submitted`](WriteMachine::submitted).
     Submit(Request),
@@ -132,14 +132,14 @@ pub enum LocalCopyState {
 }
 
 impl LocalCopyState {
-    /// The state of a complete copy in the store, for a block at this place.
+    /// The state of a complete copy in the store, for a block with this tier location.
     #[must_use]
     pub const fn whole_at(location: Option<TierLocation>) -> Self {
         if matches!(location, Some(TierLocation::Packed { .. })) { Self::Pending } else { Self::Whole }
     }
 }
 
-/// The fate of a submitted command.
+/// The outcome of a submitted command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommandOutcome {
     /// The command is committed and applied.
@@ -220,10 +220,10 @@ impl WriteMachine {
         }
     }
 
-    /// Spreads a block of more than `bytes`, even if the limits allow inlining. Call this method before
-    /// [`admitted`](Self::admitted).
+    /// Replicates a block of more than `bytes` outside the log, even if the limits allow inlining. Call this method
+    /// before [`admitted`](Self::admitted).
     ///
-    /// After [`PutFailure::Full`] the block is inlined after all: the other members may have room.
+    /// After [`PutFailure::Full`] the block is inlined after all: the other members may have capacity.
     pub const fn divert_above(&mut self, bytes: u32) {
         self.divert_above = bytes;
     }
@@ -269,7 +269,7 @@ impl WriteMachine {
         WriteStep::Admit
     }
 
-    /// Reports that the node has room for the write.
+    /// Reports that the node has capacity for the write.
     pub fn admitted(&mut self, now: MonotonicTime) -> WriteStep {
         self.deadline = MonotonicTime(now.0.saturating_add(self.within));
         self.carry()
@@ -277,7 +277,7 @@ impl WriteMachine {
 
     /// Reports whether the bytes are durable on a quorum; `None` if unknown at the deadline.
     ///
-    /// Over a narrow line the bytes may arrive after the deadline. Then the command gets as much time again.
+    /// Over a slow link the bytes may arrive after the deadline. Then the command gets as much time again.
     pub fn spread(&mut self, outcome: Option<Result<(), PutFailure>>, view: NodeView) -> WriteStep {
         if let PutBytes::Diverted(block) = core::mem::replace(&mut self.bytes, PutBytes::Settled)
             && outcome == Some(Err(PutFailure::Full))
@@ -302,7 +302,7 @@ impl WriteMachine {
         WriteStep::Respond(Err(self.undone(self.not_proposed(not_proposed_reason, None, view))))
     }
 
-    /// Reports the fate of the submitted command.
+    /// Reports the outcome of the submitted command.
     pub fn submitted(&mut self, outcome: CommandOutcome, view: NodeView) -> WriteStep {
         let (not_proposed_reason, leader) = match outcome {
             CommandOutcome::Settled(done) => match session_response(done).session_rejection() {
@@ -323,7 +323,7 @@ impl WriteMachine {
                     view,
                 ))));
             }
-            // The leader is full too. Under load, waiting puts would take the places of the deletes that make room.
+            // The leader is full too. Under load, waiting puts would crowd out the deletes that free space.
             CommandOutcome::NotProposed { reason: NotProposed::DiskFull, leader }
                 if matches!(self.bytes, PutBytes::InlinedInstead) =>
             {
@@ -397,7 +397,7 @@ impl WriteMachine {
             return self.carry();
         }
         let until = MonotonicTime(view.now.0.saturating_add(self.pause));
-        // An attempt with too little time for an answer would turn "certainly not proposed" into "unknown".
+        // An attempt with too little time for a response would turn "certainly not proposed" into "unknown".
         if self.deadline.0 <= until.0.saturating_add(TRY_TIME_MIN) {
             return WriteStep::Respond(Err(self.undone(self.not_proposed(not_proposed_reason, leader, view))));
         }
@@ -405,7 +405,7 @@ impl WriteMachine {
         WriteStep::Pause { until }
     }
 
-    /// The answer to the client for a command that was carried out.
+    /// The response to the client for a command that was executed.
     fn done(&self, done: CompletedWrite) -> Result<CompletedWrite, WriteError> {
         let outcome = session_response(done);
         let is_own = match &self.command {
@@ -416,13 +416,14 @@ impl WriteMachine {
             return Ok(done);
         }
         match self.request_id {
-            // The session returns the outcome of the first command with this turn, and this was a different command.
+            // The session returns the outcome of the first command with this request id, and this was a different
+            // command.
             Some(_) => Err(WriteError::RequestIdTaken { outcome }),
             None => Err(ForeignOutcome { outcome }.into()),
         }
     }
 
-    /// The answer to the client for an attempt that certainly had no effect.
+    /// The response to the client for an attempt that certainly had no effect.
     fn undone(&self, error: WriteError) -> WriteError {
         self.left_open.map_or(error, |reason| WriteError::Unknown { reason })
     }

@@ -1,10 +1,10 @@
-//! A chunk of a catalog: pages of a dump, each behind its length as u32 LE.
+//! A chunk of a catalog: pages of a dump, each prefixed with its length as u32 LE.
 
 use bytes::Bytes;
 
 use crate::packs::layout::CATALOGS;
 
-/// A page behind its length. Pages are far shorter than 4 GiB.
+/// Prefixes a page with its length. Pages are far shorter than 4 GiB.
 #[must_use]
 pub fn frame(page: &[u8]) -> Vec<u8> {
     [&(page.len() as u32).to_le_bytes(), page].concat()

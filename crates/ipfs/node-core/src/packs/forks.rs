@@ -1,6 +1,7 @@
-//! The notices in a cluster's prefix that say where an epoch left the old history, and whether it has adopted the prefix.
+//! Notice objects in a cluster's prefix. They record the state at which an epoch forked from the old history, and
+//! whether that epoch has adopted the prefix.
 //!
-//! The key of a notice says everything.
+//! All information of a notice is in its key.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub fn parse_fork(name: &str) -> Option<(u32, String)> {
 /// For each epoch, the state that it continues. `notices` must be in ascending order.
 #[must_use]
 pub fn origins(notices: impl DoubleEndedIterator<Item = (u32, String)>) -> BTreeMap<u32, String> {
-    // A move before the adoption adds a second notice. The earliest one counts.
+    // A move to another prefix before the adoption adds a second notice. The earliest one counts.
     let mut origins = BTreeMap::new();
     origins.extend(notices.rev());
     origins

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::packs::layout::FormatError;
 
-/// The sound blocks of a pack.
+/// Lists the intact blocks of a pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Index {
     /// The length of the pack.

@@ -1,4 +1,4 @@
-//! The keys of a repository, and reads that tell lost objects from failed requests.
+//! The object keys of a repository, and reads that distinguish lost objects from failed requests.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -55,7 +55,7 @@ pub async fn list<N: Ord>(
     store.list(prefix).try_filter_map(|info| future::ok(name(&info.key).zip(Some(info.len)))).try_collect().await
 }
 
-/// The bytes of `range`; `None` if the object is missing or too short, or if no sound object is so long.
+/// The bytes of `range`; `None` if the object is missing or too short, or if no intact object can be that long.
 ///
 /// Parts that the store reports as [damaged](ErrorKind::Damaged) are replaced by filler. Digests detect that like any
 /// other corruption, and the other blocks of a pack remain readable.
@@ -93,25 +93,26 @@ async fn salvage(store: &dyn ObjectStore, key: &str, range: Range<u64>) -> Resul
     Ok(bytes.into())
 }
 
-/// The folder of the packs.
+/// The key prefix of the packs.
 pub const PACKS: &str = "packs";
 
-/// The folder of the indexes.
+/// The key prefix of the indexes.
 pub const INDEXES: &str = "indexes";
 
-/// The folder of the chunks of catalogs.
+/// The key prefix of the catalog chunks.
 pub const CATALOGS: &str = "catalogs";
 
-/// The folder of the manifests.
+/// The key prefix of the manifests.
 pub const MANIFESTS: &str = "manifests";
 
-/// The folder of the manifests of a cluster's restore points.
+/// The key prefix of the manifests of a cluster's restore points.
 pub const POINTS: &str = "points";
 
 /// The key of the object that marks a repository as the bucket of a cluster. Only that cluster may change the repository.
 pub const CLUSTER_MARKER: &str = "cluster";
 
-/// The folder of the marker that replaces [`CLUSTER_MARKER`] in a takeover. Its name begins with the id of the new cluster.
+/// The key prefix of the marker that replaces [`CLUSTER_MARKER`] in a takeover. The marker's name begins with the id of
+/// the new cluster.
 pub const HOLDERS: &str = "holders";
 
 /// The key of the notice that a move leaves in the old prefix. It has two lines: a backup id, and the new address.
@@ -119,11 +120,12 @@ pub const HOLDERS: &str = "holders";
 /// The notice is obsolete if the prefix has a checkpoint or restore point with a greater id.
 pub const MOVE_NOTICE: &str = "notices/moved";
 
-/// More than a pack with the longest block, or a nearly full pack and a block of 40 MiB.
+/// The size limit of an object. It exceeds both a pack with the longest block, and a nearly full pack plus a block of
+/// 40 MiB.
 const OBJECT_BYTES_MAX: u64 = 84 << 20;
 
 /// The unit in which an encrypted object is authenticated.
 const PART_BYTES: u64 = 64 << 10;
 
-/// Not zero, which would pass for the content of many blocks.
+/// Replaces damaged parts. Not zero, because zeros would match the content of many blocks.
 const FILLER: u8 = 0xa5;

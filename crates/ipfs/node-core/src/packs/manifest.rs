@@ -37,7 +37,7 @@ pub struct BackupManifest {
     pub bytes: u64,
     /// Length and digest of each chunk of the catalog, or of its newest increment.
     pub chunks: Vec<(u64, String)>,
-    /// Whether a cluster stored the state in its own folder, beside its live packs.
+    /// Whether a cluster stored the state in its own prefix, beside its live packs.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_checkpoint: bool,
     /// How many of the blocks weren't stored, since the cluster had lost them.
@@ -49,7 +49,7 @@ pub struct BackupManifest {
     /// The keys that the backup lacks, each with the reason. Releases up to 0.7.0 list them only in an encrypted backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_keys: Vec<String>,
-    /// How far the rereading of packs had come with this backup. Checkpoints have none, and releases up to 0.7.0 neither
+    /// The progress of rechecking the packs, as of this backup. Checkpoints have none, and releases up to 0.7.0 neither
     /// write nor read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recheck: Option<RecheckProgress>,
@@ -59,11 +59,11 @@ pub struct BackupManifest {
     format: u32,
 }
 
-/// The progress of the rereading of packs, which each backup continues.
+/// The progress of rechecking the stored packs. Each backup continues where the previous one stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecheckProgress {
-    /// One more than that of the previous backup, whatever the clocks say.
+    /// A sequence number: one more than that of the previous backup, independent of any clock.
     pub number: u64,
     /// When the backup began, in seconds since 1970.
     pub time: u64,
@@ -180,7 +180,7 @@ impl BackupManifest {
     }
 }
 
-/// The id for a time in seconds since 1970, and the digits behind.
+/// Builds an id from a time in seconds since 1970, and the digits that follow the time.
 #[must_use]
 pub fn id(time: u64, digits: u32) -> String {
     let time = date::rfc3339(i128::from(time) * 1_000_000_000).or_else(|| date::rfc3339(0)).unwrap_or_default();

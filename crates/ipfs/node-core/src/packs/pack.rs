@@ -9,7 +9,7 @@ use unsigned_varint::decode;
 
 use crate::packs::index::Index;
 
-/// A pack that takes more blocks.
+/// A pack under construction, which accepts more blocks.
 pub struct OpenPack {
     bytes_max: usize,
     encoder: CarEncoder,
@@ -18,7 +18,7 @@ pub struct OpenPack {
 }
 
 impl OpenPack {
-    /// A pack with room for `bytes_max`. A longer block has a pack of its own.
+    /// A pack with a capacity of `bytes_max`. A longer block has a pack of its own.
     #[must_use]
     pub fn new(first: Block, bytes_max: usize) -> Self {
         let (encoder, header) = CarEncoder::begin(&[first.cid(Codec::RAW)]);
@@ -58,7 +58,7 @@ impl fmt::Debug for OpenPack {
     }
 }
 
-/// Builds the index of a pack from its bytes. Unlike a CAR decoder, the scan goes on behind a damaged block.
+/// Builds the index of a pack from its bytes. Unlike a CAR decoder, the scan continues after a damaged block.
 pub fn scan(pack: &[u8]) -> Index {
     let mut blocks = Vec::new();
     let mut rest = pack;
@@ -83,5 +83,5 @@ fn block_in(section: &[u8]) -> Option<(Multihash, &[u8])> {
 /// The most blocks in a pack.
 pub const BLOCKS_MAX: usize = 32_768;
 
-/// The length of a section, and the longest CID.
+/// An upper limit for the length prefix of a CAR section plus the longest CID.
 pub(crate) const HEAD_BYTES_MAX: usize = 80;

@@ -1,11 +1,11 @@
-//! What the results of writes say about the room in the local store.
+//! Tracks whether the local store is full, from the results of writes.
 //!
 //! A node reports a full disk when a write is rejected, and at startup if less than 1 MiB is free beyond the reserve.
 //! It then tries to store a probe block every second, until one fits.
 
 #[derive(Debug)]
 pub(crate) struct StoreCapacity {
-    /// The tick until which the last refusal is recent.
+    /// The tick until which the last refused write counts as recent.
     full_until: u64,
     full_ticks: u64,
     /// Whether a write failed for lack of space, and none has succeeded in the common space since.
@@ -24,7 +24,7 @@ impl StoreCapacity {
         self.assume_full(length);
     }
 
-    /// Begins a shortage that only a probe of `length` bytes ends.
+    /// Marks the store as full until a probe of `length` bytes is stored.
     pub(crate) fn assume_full(&mut self, length: u32) {
         self.is_short = true;
         self.refused = self.refused.max(Some(length));
@@ -35,7 +35,8 @@ impl StoreCapacity {
         self.is_short = false;
     }
 
-    /// A failed probe is no recent refusal: shorter blocks may fit, and an idle leader obstructs no put.
+    /// A failed probe doesn't count as a recently refused write: shorter blocks may fit, and an idle leader blocks no
+    /// put.
     pub(crate) const fn probe_failed(&mut self) {
         self.is_short = true;
     }

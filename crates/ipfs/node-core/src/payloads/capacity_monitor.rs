@@ -1,10 +1,11 @@
-//! Finds out when a full store has room again, and which peers are full.
+//! Finds out when a full store has free space again, and which peers are full.
 //!
 //! Only a write tells whether a store takes a block: free bytes say nothing of quotas or open files. So a full store
 //! gets a *probe* now and then, a block of filler bytes. The refused block wouldn't do, since the store may have taken
 //! that block into its reserve.
 //!
-//! Meanwhile the node repeats a *notice* to its peers. The notice is a refusing receipt that answers no push.
+//! Meanwhile the node repeats a *notice* to its peers. The notice is sent as a negative push receipt that belongs to no
+//! push.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +20,9 @@ use crate::payloads::tickets::TicketIssuer;
 pub(crate) struct CapacityMonitor<P> {
     /// Ticks between two probes, and between two notices.
     interval: u64,
-    /// The tick of the next probe and notice; none while the store has room.
+    /// The tick of the next probe and notice; none while the store has free space.
     due: Option<u64>,
-    /// The last probe, unless it was stored. Reuse saves the hash.
+    /// The last probe, unless it was stored. Reusing it avoids hashing a new one.
     probe: Option<P>,
     is_probing: bool,
     /// The tick at which each peer's last notice expires.
@@ -33,7 +34,7 @@ impl<P: Payload> CapacityMonitor<P> {
         Self { interval: interval.max(1), due: None, probe: None, is_probing: false, full_peers: BTreeMap::new() }
     }
 
-    /// Begins the next interval of a shortage if it is due, and returns the notice for the peers.
+    /// While the store is full: begins the next probe interval if it is due, and returns the notice for the peers.
     pub(crate) fn next_notice(&mut self, now: u64, tickets: &TicketIssuer) -> Option<ExchangeMessage> {
         if self.due.is_some_and(|due| now < due) {
             return None;
@@ -99,14 +100,14 @@ impl<P: Payload> CapacityMonitor<P> {
     }
 }
 
-/// The counter in the ticket of a notice. No push draws this number.
+/// The counter in the ticket of a notice. No push uses this number.
 pub(crate) const NOTICE_COUNTER: u64 = u64::MAX;
 
-/// A notice holds for so many intervals, since the next notice may be lost.
+/// A notice is valid for this many intervals, since the next notice may be lost.
 const NOTICE_INTERVALS: u64 = 3;
 
 /// The boot nonce and the counter, which make a probe unique.
 const PROBE_BYTES_MIN: u32 = 16;
 
-/// The longest block by default. The consensus loop hashes the probe.
+/// The default maximum block size. Probes are no larger, because the consensus loop hashes them.
 const PROBE_BYTES_MAX: u32 = 2 << 20;

@@ -5,9 +5,10 @@ use thiserror::Error;
 /// Limits and timeouts of an exchange; all times are in ticks of the node's loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExchangeConfig {
-    /// Unanswered payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the peer;
-    /// in that case puts queue for room in the lane. One push may exceed the limit. Pushes that the peer refuses or doesn't
-    /// answer lower the limit, down to single pushes with pauses of up to eight times `retry_ticks`.
+    /// Unacknowledged payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the
+    /// peer; in that case puts queue for capacity in the lane. One push may exceed the limit. Pushes that the peer
+    /// refuses or doesn't acknowledge lower the limit, down to single pushes with pauses of up to eight times
+    /// `retry_ticks`.
     pub lane_bytes_max: u64,
     /// Open puts at this node; further puts are refused.
     pub puts_max: usize,
@@ -38,26 +39,26 @@ pub struct ExchangeConfig {
     /// How long an unneeded staged block is kept. Must exceed `put_ticks_max` plus `push_ticks_max`, so that no receipt
     /// outlives its block.
     pub grace_ticks: u64,
-    /// Deletions and row questions in progress at the same time.
+    /// Deletions and row queries in progress at the same time.
     pub reclaims_max: usize,
     /// Deleted blocks that still wait for log compaction; beyond the limit, compaction is requested even if a lagging
     /// member then needs a snapshot.
     pub deleted_blocks_max: usize,
     /// How long proposals of new blocks are refused after a write failed for lack of space. Also the interval of the
-    /// probes for room.
+    /// probes for free space.
     pub full_ticks: u64,
     /// The store counts as stalled when payload writes are in progress and none has ended for this many ticks.
     pub stall_ticks: u64,
-    /// Fetches in flight for entries waiting at the gate. More than 16 are used only while peers answer promptly.
+    /// Fetches in flight for entries waiting at the gate. More than 16 are used only while peers respond promptly.
     pub gate_fetches_max: usize,
     /// Bytes in flight for the gate; one fetch is always allowed.
     pub gate_fetch_bytes_max: u64,
-    /// Fetches in flight for repairs and proposals. More than 16 are used only while peers answer promptly.
+    /// Fetches in flight for repairs and proposals. More than 16 are used only while peers respond promptly.
     pub other_fetches_max: usize,
     /// Bytes in flight for repairs and proposals; one fetch is always allowed.
     pub other_fetch_bytes_max: u64,
     /// Fetches in flight for a snapshot, in addition to the other fetches. More than 32 are used only while peers
-    /// answer promptly.
+    /// respond promptly.
     pub snapshot_fetches_max: usize,
     /// Bytes in flight for a snapshot; one fetch is always allowed.
     pub snapshot_fetch_bytes_max: u64,
@@ -82,8 +83,8 @@ pub struct ExchangeConfig {
     /// Bytes of the kept log entries and of the blocks that they delete; visible blocks in the store don't count. Once
     /// these bytes and the bytes put by the entries both exceed the limit, the receiver needs a newer snapshot.
     pub pinned_payload_bytes_max: u64,
-    /// How long a peer may take to answer a fetch before another peer is asked, and how long an announced push delays a
-    /// fetch of the same block.
+    /// How long a peer may take to respond to a fetch before another peer is asked, and how long an announced push
+    /// delays a fetch of the same block.
     pub fetch_ticks_max: u64,
     /// Names leased for entries held at the gate; entries beyond the limit are considered once the gate has moved.
     pub gate_names_max: usize,
@@ -95,7 +96,7 @@ pub struct ExchangeConfig {
     pub repairs_max: usize,
     /// How long a repair is attempted.
     pub repair_ticks_max: u64,
-    /// Payloads read for peers at the same time; further fetches are answered as busy.
+    /// Payloads read for peers at the same time; further fetches get a busy response.
     pub serves_max: usize,
     /// Bytes read for peers at the same time; one read is always allowed.
     pub serve_bytes_max: u64,
@@ -107,7 +108,7 @@ pub struct ExchangeConfig {
     pub sweep_ticks: u64,
 }
 
-/// Contradictory settings in a [`ExchangeConfig`].
+/// Contradictory settings in an [`ExchangeConfig`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {

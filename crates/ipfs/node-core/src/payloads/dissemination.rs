@@ -4,7 +4,7 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for room only in the leader's lane, or in all full lanes while the expected holders form no quorum.
+//! for capacity only in the leader's lane, or in all full lanes while the expected holders form no quorum.
 //!
 //! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
 //! fetches the block. On a full disk, the pushes wait for the local write to succeed.
@@ -40,7 +40,7 @@ pub(crate) struct Dissemination<P> {
     puts: SeededMap<PutId, OpenPut>,
     unwritten: WriteQueue,
     pushes: SeededMap<u64, OpenPush>,
-    /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
+    /// The pushes whose bytes the lanes still hold. They can outlive their put, which ends once a quorum has the block.
     sending: SeededMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, Lane>,
     bytes: u64,
@@ -56,7 +56,7 @@ struct PayloadTransfer<P> {
     placement: BlockPlacement,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
-    /// The place in `Dissemination::unwritten`.
+    /// The position in `Dissemination::unwritten`.
     queue_position: Option<QueuePosition>,
     is_local_pending: bool,
 }
@@ -128,7 +128,7 @@ impl<P: Payload> Dissemination<P> {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
-    /// Accepts a put, and begins its local write and its pushes as far as there is room.
+    /// Accepts a put, and begins its local write and its pushes as far as capacity allows.
     pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut DisseminationContext<'_, P>) {
         let name = payload.name();
         let deadline = round.now.saturating_add(round.config.put_ticks_max);
@@ -206,7 +206,7 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    /// Records the local store's answer.
+    /// Records the result of the local write.
     pub(crate) fn stored(
         &mut self,
         name: Multihash,
@@ -321,7 +321,8 @@ impl<P: Payload> Dissemination<P> {
         let is_overdue = |push: &OpenPush| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
         for counter in sorted_keys(&self.pushes, is_overdue) {
             let Some(push) = self.pushes.get(&counter).copied() else { continue };
-            // A lane still holding the bytes keeps its debt; otherwise a stalled peer would cost more and more memory.
+            // Bytes that the lane still holds keep counting against its limit; otherwise a stalled peer would cost more
+            // and more memory.
             if push.stage == PushStage::Sent {
                 self.lanes.entry(push.to).or_default().wasted(push.length, round.now, round.config);
                 self.fail_push(counter, round);
@@ -338,7 +339,7 @@ impl<P: Payload> Dissemination<P> {
             }
         }
         self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
-        // Overdue pushes have made room, and pauses may have ended.
+        // Overdue pushes have freed capacity, and pauses may have ended.
         let queues = self.lanes.iter().filter(|(_, lane)| !lane.waiting.is_empty());
         for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.fill(peer, round);
@@ -356,8 +357,8 @@ impl<P: Payload> Dissemination<P> {
         shrink(&mut self.sending);
     }
 
-    /// Fails the puts that full peers have kept from a quorum for a quarter of their time. The caller then learns of the
-    /// refusal before a time limit of its own makes the outcome unknown.
+    /// Fails the puts that have had no quorum for a quarter of their timeout because peers are full. The caller then
+    /// learns of the refusal before its own timeout makes the outcome unknown.
     pub(crate) fn fail_without_space(&mut self, full_peers: &[NodeId], round: &mut DisseminationContext<'_, P>) {
         if full_peers.is_empty() {
             return;
@@ -435,7 +436,7 @@ impl<P: Payload> Dissemination<P> {
                 continue;
             }
             if let Some(&counter) = self.sending.get(&(name, peer)) {
-                // An earlier put of the same block left its push behind.
+                // A push from an earlier put of the same block is still in flight.
                 transfer.placement.set_ask(peer, StoreRequestState::Late { counter });
                 continue;
             }
@@ -452,9 +453,9 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form no
-    /// quorum. Expected are this node while its store makes progress, and peers with a push on a lane that isn't doubtful.
-    /// A place in a queue promises no holder: the peer of that lane may have stalled.
+    /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form
+    /// no quorum. The expected holders are this node while its store makes progress, and peers with a push on a lane
+    /// that hasn't recently wasted one. A queued push doesn't count: the peer of that lane may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let is_expected = |node| match transfer.placement.ask(node) {
@@ -476,7 +477,7 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    /// Pushes queued blocks while the lane has room.
+    /// Pushes queued blocks while the lane has capacity.
     fn fill(&mut self, peer: NodeId, round: &mut DisseminationContext<'_, P>) {
         loop {
             let Some(lane) = self.lanes.get_mut(&peer) else { return };

@@ -1,4 +1,4 @@
-//! Requests of an exchange to the shell.
+//! The effects that an exchange asks its caller (the shell) to perform.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, 
 /// names in any order and concurrently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExchangeEffect<P> {
-    /// Write the payload; answer with `Stored` once it is durable, never earlier.
+    /// Write the payload; respond with `Stored` once it is durable, never earlier.
     Store {
         /// The block.
         payload: P,
@@ -25,26 +25,27 @@ pub enum ExchangeEffect<P> {
         /// Which part of the free space the write may use.
         space: WriteSpace,
     },
-    /// Check for a durable copy; answer with `Statted`.
+    /// Check for a durable copy; respond with `Statted`.
     Stat {
         /// The block.
         name: Multihash,
     },
-    /// Delete the block if present; answer with `Removed`.
+    /// Delete the block if present; respond with `Removed`.
     Delete {
         /// The block.
         name: Multihash,
     },
-    /// List the store in the order of names; answer with `StoreListed`.
+    /// List the store in the order of names; respond with `StoreListed`.
     ListStore {
         /// The last name of the previous page.
         after: Option<Multihash>,
         /// The maximum number of names.
         limit: usize,
     },
-    /// Find the names without a row, in the state and in the rows imported beside the state; answer with `RowsChecked`.
+    /// Find the names without a row, in the state and in the rows imported beside the state; respond with
+    /// `RowsChecked`.
     CheckRows {
-        /// The question.
+        /// Identifies the query.
         ticket: CheckTicket,
         /// The names.
         names: Vec<Multihash>,
@@ -57,7 +58,8 @@ pub enum ExchangeEffect<P> {
         /// The message.
         message: ExchangeMessage,
     },
-    /// Send over the bulk lane behind a [`BulkHeader::Push`](crate::payloads::message::BulkHeader::Push); answer with `PushEnded`.
+    /// Send over the bulk lane behind a [`BulkHeader::Push`](crate::payloads::message::BulkHeader::Push); respond with
+    /// `PushEnded`.
     Push {
         /// The peer.
         to: NodeId,
@@ -67,7 +69,7 @@ pub enum ExchangeEffect<P> {
         payload: P,
     },
     /// Read the block and send it over the bulk lane behind a
-    /// [`BulkHeader::Fetched`](crate::payloads::message::BulkHeader::Fetched); answer with `Served`.
+    /// [`BulkHeader::Fetched`](crate::payloads::message::BulkHeader::Fetched); respond with `Served`.
     Serve {
         /// The peer.
         to: NodeId,
@@ -79,13 +81,13 @@ pub enum ExchangeEffect<P> {
         name: Multihash,
     },
 
-    /// Take a consistent view of the state machine's state, from now or later; answer with `ExportReady`.
+    /// Take a consistent view of the state machine's state, from now or later; respond with `ExportReady`.
     OpenExport {
         /// The snapshot.
         export: ExportTicket,
     },
     /// Read rows of a snapshot and send them over the bulk lane behind a
-    /// [`BulkHeader::Chunk`](crate::payloads::message::BulkHeader::Chunk); answer with `ChunkSent`.
+    /// [`BulkHeader::Chunk`](crate::payloads::message::BulkHeader::Chunk); respond with `ChunkSent`.
     SendChunk {
         /// The peer.
         to: NodeId,
@@ -105,14 +107,14 @@ pub enum ExchangeEffect<P> {
         /// The snapshot.
         export: ExportTicket,
     },
-    /// Write rows beside the state machine's state; answer with `ChunkImported`. Rows without an `after` begin a new
+    /// Write rows beside the state machine's state; respond with `ChunkImported`. Rows without an `after` begin a new
     /// snapshot. Earlier imported rows in the same range are replaced.
     ImportChunk {
         /// The rows. All named blocks are durable on this node, except blocks in a bucket, and blocks of which no
         /// member has a good copy.
         chunk: SnapshotChunk,
     },
-    /// All rows are imported: make the import durable; answer with `ImportSealed`.
+    /// All rows are imported: make the import durable; respond with `ImportSealed`.
     SealImport {
         /// The manifest of the imported snapshot.
         manifest: SnapshotManifest,
@@ -123,10 +125,10 @@ pub enum ExchangeEffect<P> {
         /// The manifest of the snapshot.
         manifest: SnapshotManifest,
     },
-    /// Delete the data beside the state, an unneeded snapshot or the previous state; answer with `ImportCleared` if any
-    /// data was deleted.
+    /// Delete the data beside the state, an unneeded snapshot or the previous state; respond with `ImportCleared` if
+    /// any data was deleted.
     ClearImport,
-    /// No reachable peer has a block named by two successive snapshots. The search continues while a member is away.
+    /// No reachable peer has a block named by two successive snapshots. The search continues while a member is down.
     /// Otherwise the snapshot is installed without such blocks, and this effect is repeated after the installation.
     SnapshotStuck {
         /// The block.
@@ -146,7 +148,7 @@ pub enum ExchangeEffect<P> {
     PutFailed {
         /// The put.
         op: PutId,
-        /// Why.
+        /// The reason.
         reason: PutFailure,
     },
     /// All payloads of the proposal are durable on this node and leased: the proposal may enter the log.
@@ -158,7 +160,7 @@ pub enum ExchangeEffect<P> {
     ProposalRefused {
         /// The proposal.
         ticket: ProposalTicket,
-        /// Why.
+        /// The reason.
         reason: ProposalRefusal,
     },
     /// A payload needed by entries at the gate is durable now: call `reserve_append` again.

@@ -1,7 +1,8 @@
-//! The removal of copies that a bucket has too.
+//! Evicts local copies of blocks that are also in a bucket.
 //!
-//! The owner learns from the catalog which blocks are in packs, outside the loop. So an eviction has two steps: the
-//! ledger watches the blocks from before that look, and evicts only those that nothing has touched since.
+//! The caller looks up in the catalog, outside the loop, which blocks are in packs. So an eviction has two steps: the
+//! ledger starts watching the blocks before that lookup, and afterwards evicts only those that nothing has touched in
+//! between.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
@@ -15,7 +16,7 @@ use crate::payloads::ticket::CheckTicket;
 pub(crate) struct Eviction {
     /// The ticket of the blocks that the ledger watches.
     open: Option<CheckTicket>,
-    /// The last entry that stands in the way of an eviction.
+    /// The last log entry that blocks an eviction until it is compacted.
     wanted: LogIndex,
 }
 

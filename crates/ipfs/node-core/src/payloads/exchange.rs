@@ -37,7 +37,7 @@ use crate::payloads::ticket::{ProposalTicket, PutId};
 use crate::payloads::tickets::TicketIssuer;
 use crate::payloads::view::ClusterView;
 
-/// The data plane of a node as a plain value; the crate page lists the duties of its owner.
+/// The data plane of a node as a plain value; the documentation of the `payloads` module lists the caller's duties.
 #[derive(Debug)]
 pub struct Exchange<P> {
     config: ExchangeConfig,
@@ -57,7 +57,7 @@ pub struct Exchange<P> {
     inlines: PendingInlineBodies<P>,
     reclamation: Reclamation,
     eviction: Eviction,
-    /// Tells by the bond of a row whether a snapshot does without its payload.
+    /// Decides from the block refs of a row whether a snapshot omits the row's payload.
     is_left_out: fn(&[u8]) -> bool,
     is_dispensable: fn(&[u8]) -> bool,
     exports: SnapshotExports,
@@ -69,7 +69,7 @@ pub struct Exchange<P> {
     /// The last compacted index, and the index up to which the ledger has released the compacted names.
     compacted: LogIndex,
     let_go: LogIndex,
-    /// The leader's view of the logs, for computing debts; none unless this node leads.
+    /// The leader's view of the logs, for computing replication lag; none unless this node leads.
     lag_inputs: Option<LagInputs>,
     length_conflicts: u64,
     /// Whether an event may have made a fetch possible.
@@ -78,8 +78,8 @@ pub struct Exchange<P> {
 }
 
 impl<P: Payload> Exchange<P> {
-    /// Creates an empty exchange, to be told the membership, the log (`Replayed`, then `ReplayFinished`) and the
-    /// connections.
+    /// Creates an empty exchange. The caller must then report the membership, the log (`Replayed`, then
+    /// `ReplayFinished`) and the connections.
     ///
     /// # Errors
     ///
@@ -387,7 +387,7 @@ impl<P: Payload> Exchange<P> {
                     self.disseminate(|puts, round| puts.receipt(from, counter, response, round));
                 }
             }
-            // The peer lost patience with a push that is still on its way.
+            // The peer stopped waiting for a push that is still in flight.
             ExchangeMessage::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
             ExchangeMessage::Fetch(fetch) => {
                 let components = (&mut self.ledger, &mut self.tickets, &mut self.out);
@@ -427,7 +427,7 @@ impl<P: Payload> Exchange<P> {
                     self.send_receipt(from, ticket, named, PushVerdict::Refused(RefusalReason::Full));
                 }
             }
-            // An unexpected answer is dropped: a late answer, or an unrequested block.
+            // Drop an unexpected response: it is late, or the block wasn't requested.
             BulkHeader::Fetched { .. } if expected.is_some() => {
                 self.fetches.arrived(from, named.name, self.now, &self.config);
                 self.ledger.store(payload, PayloadWaiter::Fetch, space, &mut self.out);

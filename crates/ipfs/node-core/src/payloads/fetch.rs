@@ -6,10 +6,10 @@
 //!
 //! For each payload, one peer is asked at a time: first the likely holder, then the leader, then the others. After a
 //! time-out or a refusal the next peer is asked; after the last peer, the round starts again after a pause. So a fetch
-//! succeeds as soon as a connected peer has the block and answers. A peer still delivering other payloads of a
+//! succeeds as soon as a connected peer has the block and responds. A peer still delivering other payloads of a
 //! snapshot, however slowly, is not overdue: a second request would only transfer the payload twice.
 //!
-//! Once the store has no room for a fetched payload (for the gate: not even in the reserve), that credit allows single
+//! Once the store has no space for a fetched payload (for the gate: not even in the reserve), that credit allows single
 //! fetches with pauses, until one of them is written.
 
 use core::ops::ControlFlow;
@@ -43,9 +43,10 @@ pub(crate) enum FetchPurpose {
 #[derive(Debug, Default)]
 pub(crate) struct Fetches {
     wants: BTreeMap<Multihash, WantedPayload>,
-    /// Idle wants that aren't parked.
+    /// The wanted payloads that are neither being fetched nor parked.
     queues: FetchQueues,
-    /// Idle wants that wait for a push, for the store or for the end of a pause.
+    /// The wanted payloads that aren't being fetched because they wait for a push, for the store or for the end of a
+    /// pause.
     parked: BTreeSet<Multihash>,
     /// Whether the next `pump` checks all parked wants: after a tick or a change of connections.
     reviews_parked: bool,
@@ -61,12 +62,12 @@ pub(crate) struct Fetches {
     /// Blocks of a snapshot missing at every reachable peer, including the leader.
     nobody: Vec<Multihash>,
     arrivals: u64,
-    /// How often a want was examined for a fetch.
+    /// How often a wanted payload was considered for a fetch.
     #[cfg(test)]
     pub(crate) looks: u64,
 }
 
-/// The wants of each pool, in the order of service.
+/// The wanted payloads of each pool, in the order in which they are fetched.
 #[derive(Debug, Default)]
 struct FetchQueues {
     gate: FetchQueue,
@@ -88,7 +89,7 @@ enum FetchPriority {
 pub(crate) struct FetchCredit {
     pub(crate) count: usize,
     pub(crate) bytes: u64,
-    /// While fetches are single: the earliest tick of the next fetch.
+    /// While only one fetch at a time is allowed: the earliest tick of the next fetch.
     paused_until: Option<u64>,
 }
 
@@ -110,7 +111,7 @@ struct WantedPayload {
     origin: Option<NodeId>,
     /// The peers asked in this round.
     asked: BTreeSet<NodeId>,
-    /// The peers without a good copy, according to their answers in this round.
+    /// The peers without a good copy, according to their responses in this round.
     absent: BTreeSet<NodeId>,
     retry_at: u64,
     /// A write failed for lack of space, and the store still accepts writes.
@@ -158,7 +159,7 @@ impl Fetches {
         }
     }
 
-    /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late answer is ignored.
+    /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late response is ignored.
     pub(crate) fn unwant(&mut self, name: Multihash, purpose: FetchPurpose) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let before = want.rank();

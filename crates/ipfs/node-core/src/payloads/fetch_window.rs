@@ -1,7 +1,7 @@
-//! The number of fetches in flight, adapted to the line and to the peers.
+//! The number of fetches in flight, adapted to the network link and to the peers.
 //!
-//! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a narrow line so many fetches
-//! would time out and be answered twice.
+//! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a slow link that many fetches
+//! would time out, and be served twice.
 
 use crate::payloads::config::ExchangeConfig;
 
@@ -19,10 +19,11 @@ impl Default for FetchWindows {
     }
 }
 
-/// Doubles with each round of prompt answers, and shrinks after late answers and refusals.
+/// A limit on the fetches in flight. It doubles with each round of prompt responses, and shrinks after late responses
+/// and refusals.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FetchWindow {
-    /// The first and the narrowest width.
+    /// The initial and minimum size of the window.
     least: usize,
     /// Fetches allowed beyond `least`.
     extra: usize,
@@ -39,12 +40,12 @@ impl FetchWindow {
         self.least + self.extra
     }
 
-    /// Records the answer to one of `in_flight` fetches.
+    /// Records the response to one of `in_flight` fetches.
     pub(crate) fn record_response(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
         let waited = now.saturating_sub(asked_at);
         let timeout = config.fetch_ticks_max;
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);
-        // Answers in a mostly empty window prove nothing about a wider one.
+        // Responses while the window is mostly empty don't show that a larger window would work.
         let is_used = 2 * in_flight > self.fetches_max();
         if waited > timeout / 2 {
             self.extra = self.extra.saturating_sub(1);

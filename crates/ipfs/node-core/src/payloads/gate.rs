@@ -27,7 +27,7 @@ pub(crate) struct PayloadGate {
     waiting_for: Option<Position>,
 }
 
-/// The changes after a new look at the waiting entries.
+/// The changes that result from checking the waiting entries again.
 #[derive(Debug, Default)]
 pub(crate) struct AdmissionChanges {
     /// Payloads wanted from now on, with the index of the waiting entry; lowest index first.

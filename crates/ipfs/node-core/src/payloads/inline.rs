@@ -17,7 +17,7 @@ pub(crate) struct PendingInlineBodies<P> {
     replay: ReplayState,
 }
 
-/// Identifies a pending body without a search by name. A block that an entry has twice gets two places.
+/// Identifies a pending body without a search by name. A block that occurs twice in an entry gets two ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InlineBodyId {
     pub(crate) index: LogIndex,

@@ -17,8 +17,8 @@ pub enum ExchangeInput<P> {
     /// Time has passed.
     Tick,
 
-    /// The leader's current view of the logs, for computing debts; none while this node doesn't lead. Reported now and
-    /// then.
+    /// The leader's current view of the logs, for computing replication lag; none while this node doesn't lead.
+    /// Reported now and then.
     Measured {
         /// The leader's view.
         lag_inputs: Option<LagInputs>,
@@ -101,7 +101,7 @@ pub enum ExchangeInput<P> {
         /// Success means that the block would survive a power cut.
         result: Result<(), StoreFailure>,
     },
-    /// The answer to a `Stat` effect.
+    /// The response to a `Stat` effect.
     Statted {
         /// The block.
         name: Multihash,
@@ -115,17 +115,17 @@ pub enum ExchangeInput<P> {
         /// Success means that the block is gone for good.
         result: Result<(), StoreFailure>,
     },
-    /// The answer to a `ListStore` effect.
+    /// The response to a `ListStore` effect.
     StoreListed {
         /// The page.
         entries: Vec<BlockDescriptor>,
         /// The start of the next page; none at the end.
         next: Option<Multihash>,
     },
-    /// The answer to a row question, valid for some moment since the question. Entries applied between that moment and
-    /// the answer are reported first, as [`ExchangeInput::Applied`].
+    /// The response to a row query, valid for some moment since the query. Entries applied between that moment and the
+    /// response are reported first, as [`ExchangeInput::Applied`].
     RowsChecked {
-        /// The question.
+        /// Identifies the query.
         ticket: CheckTicket,
         /// The names without a row.
         absent: Vec<Multihash>,
@@ -200,7 +200,7 @@ pub enum ExchangeInput<P> {
         /// The last entry to be covered by the snapshot.
         least: LogIndex,
     },
-    /// The answer to `OpenExport`.
+    /// The response to `OpenExport`.
     ExportReady {
         /// The snapshot.
         export: ExportTicket,

@@ -1,8 +1,8 @@
-//! The bulk lane to a peer, as seen by the sender: the bytes in the lane, and the puts waiting for room.
+//! The bulk lane to a peer, as seen by the sender: the bytes in the lane, and the puts waiting for capacity.
 //!
-//! A peer with a slow disk refuses a push only after the bytes have crossed the network, or answers too late. Such wasted
-//! bytes narrow the lane, and durable bytes or a time without waste widen it again. A lane without any width takes single
-//! pushes, with pauses.
+//! A peer with a slow disk refuses a push only after the bytes have crossed the network, or responds too late. Such
+//! wasted bytes lower the lane's byte limit. Bytes that become durable, or a period without waste, raise it again. A
+//! lane whose limit has reached zero takes one push at a time, with pauses.
 
 use std::collections::VecDeque;
 
@@ -22,10 +22,10 @@ pub(crate) struct Lane {
     backoff: PushBackoff,
 }
 
-/// The consequences of wasted pushes.
+/// The backoff of a lane after wasted pushes.
 #[derive(Debug, Default)]
 struct PushBackoff {
-    /// How much narrower than `lane_bytes_max` the lane is.
+    /// How far the lane's limit is below `lane_bytes_max`.
     narrowed_bytes: u64,
     /// Whether a push was wasted since the last durable push.
     is_doubtful: bool,
@@ -49,7 +49,7 @@ impl Lane {
         self.backoff.is_doubtful
     }
 
-    /// Records a push that the peer refused, or didn't answer in time.
+    /// Records a push that the peer refused, or didn't acknowledge in time.
     pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &ExchangeConfig) {
         let backoff = &mut self.backoff;
         backoff.is_doubtful = true;
@@ -69,7 +69,7 @@ impl Lane {
         self.backoff = PushBackoff { narrowed_bytes, until: self.backoff.until, ..PushBackoff::default() };
     }
 
-    /// Gives the lane its whole width.
+    /// Restores the lane's full byte limit.
     pub(crate) fn widen(&mut self) {
         self.backoff = PushBackoff::default();
     }

@@ -54,8 +54,8 @@ pub(crate) struct BlockLedger<P> {
     records: CursorMap<LedgerRecord<P>>,
     /// Blocks to be reclaimed unless they have a row.
     due: ReclaimSchedule,
-    /// Blocks that got a later tick than the present one, and enter `due` before its next use. Most blocks get their
-    /// entry sooner, and so never enter.
+    /// Blocks whose deadline is a future tick. They are added to `due` only before its next use: most blocks get their
+    /// log entry before then, and so are never added.
     due_later: Vec<Multihash>,
     /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
     held: BTreeMap<LogIndex, BTreeSet<Multihash>>,
@@ -229,7 +229,8 @@ impl<P: Payload> BlockLedger<P> {
     /// Records a missing or damaged copy found by a read.
     pub(crate) fn damaged(&mut self, name: Multihash, length: u32) {
         let record = self.records.get_or_insert(name, LedgerRecord::new);
-        // A copy known to be bad needs no question to the store; the answer to a question in progress will be ignored.
+        // The store needn't be queried about a copy that is known to be bad; the response to a query in progress will
+        // be ignored.
         let is_statting = record.state == StorageState::Statting && record.again.is_none();
         if is_statting || matches!(record.state, StorageState::Unknown | StorageState::Durable | StorageState::Absent) {
             record.state = StorageState::Damaged;

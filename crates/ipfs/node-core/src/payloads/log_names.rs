@@ -14,7 +14,7 @@ use crate::payloads::payload::BlockDescriptor;
 #[derive(Debug, Default)]
 pub(crate) struct LoggedBlocks {
     entries: BTreeMap<LogIndex, LoggedEntry>,
-    /// Truncated entries, still possible on disk until an entry of a later term is durable.
+    /// Truncated entries, which may still be on disk until an entry of a later term is durable.
     condemned: Vec<Truncation>,
     /// Payload bytes of all entries before the first entry in `entries`, so that totals stay comparable.
     bytes_before: u64,
@@ -125,12 +125,12 @@ impl LoggedBlocks {
         self.entries.first_key_value().map_or(LogIndex::ZERO, |(first, _)| LogIndex(first.0.saturating_sub(1)))
     }
 
-    /// Payload bytes of the entries behind `matched`.
+    /// Payload bytes of the entries after `matched`.
     pub(crate) fn bytes_after(&self, matched: LogIndex) -> u64 {
         self.bytes_between(matched, LogIndex(u64::MAX))
     }
 
-    /// Payload bytes of the entries behind `after` up to `through`.
+    /// Payload bytes of the entries that follow `after`, up to `through`.
     pub(crate) fn bytes_between(&self, after: LogIndex, through: LogIndex) -> u64 {
         let total =
             |end| self.entries.range(..=end).next_back().map_or(self.bytes_before, |(_, entry)| entry.bytes_total);

@@ -1,7 +1,7 @@
 //! Blocks of snapshots that no reachable peer has.
 //!
 //! Such a block may have been deleted after the snapshot was made. If a later snapshot has the same row, the block is
-//! lost, unless a member that is away has a copy.
+//! lost, unless a member that is down has a copy.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,11 @@ use crate::payloads::manifest::ManifestRow;
 
 #[derive(Debug)]
 pub(crate) struct LostBlocks {
-    /// The missed blocks, with the entry that created the row: of earlier snapshots, and of the present snapshot.
+    /// The blocks that no peer could deliver, each with the entry that created its row: for earlier snapshots, and for
+    /// the current snapshot.
     earlier: BTreeMap<Multihash, Position>,
     present: BTreeMap<Multihash, Position>,
-    /// The first block that the present snapshot has missed again.
+    /// The first block of the current snapshot that was unavailable for an earlier snapshot too.
     first: Option<Multihash>,
 }
 
@@ -33,7 +34,8 @@ impl LostBlocks {
         self.first = None;
     }
 
-    /// Records a miss, and tells whether an earlier snapshot missed the same row.
+    /// Records a block that no peer could deliver. Returns whether the same row was unavailable for an earlier
+    /// snapshot.
     pub(crate) fn missed(&mut self, row: &ManifestRow) -> bool {
         let name = row.named.name;
         if self.present.len() < LOST_MAX {
@@ -44,7 +46,7 @@ impl LostBlocks {
         is_again
     }
 
-    /// Records a durable copy, and tells whether the block was missed.
+    /// Records a durable copy. Returns whether the block had been recorded as unavailable.
     pub(crate) fn found(&mut self, name: Multihash) -> bool {
         self.earlier.remove(&name).or_else(|| self.present.remove(&name)).is_some()
     }
@@ -54,5 +56,5 @@ impl LostBlocks {
     }
 }
 
-/// The most missed blocks on record for a snapshot. A snapshot with more is never complete.
+/// The maximum number of unavailable blocks that are recorded for a snapshot. A snapshot with more never completes.
 const LOST_MAX: usize = 65_536;

@@ -19,7 +19,7 @@ pub enum ExchangeMessage {
     Receipt(PushReceipt),
     /// A request for a payload.
     Fetch(PayloadRequest),
-    /// The answer to a fetch that fails.
+    /// The response to a fetch that fails.
     Missing(PayloadMissing),
     /// A member far behind asks for a snapshot.
     SnapshotWanted(SnapshotWanted),
@@ -48,16 +48,16 @@ pub struct ExportNeeded {
 /// Asks for a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotWanted {
-    /// The question.
+    /// Identifies the request.
     pub ticket: RemoteTicket,
     /// The last entry to be covered by the snapshot.
     pub least: LogIndex,
 }
 
-/// The answer to [`SnapshotWanted`].
+/// The response to [`SnapshotWanted`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExportOpened {
-    /// The ticket of the question.
+    /// The ticket of the request.
     pub ticket: RemoteTicket,
     /// The snapshot's ticket at the sender.
     pub export: RemoteTicket,
@@ -67,7 +67,7 @@ pub struct ExportOpened {
 
 /// Asks for the names of a snapshot after a cursor.
 ///
-/// The answer comes over the bulk lane.
+/// The response comes over the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkWanted {
     /// The snapshot.
@@ -90,7 +90,7 @@ pub struct PushBegun {
     pub length: u32,
 }
 
-/// The answer to a push.
+/// The response to a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushReceipt {
     /// The ticket of the push.
@@ -115,7 +115,7 @@ pub enum PushVerdict {
 /// Why a receiver didn't keep a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RefusalReason {
-    /// No room for staged payloads at the moment; try later.
+    /// No capacity for staged payloads at the moment; try later.
     Full,
     /// The receiver's store accepts no more writes.
     Poisoned,
@@ -124,7 +124,7 @@ pub enum RefusalReason {
 /// Asks a peer for a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadRequest {
-    /// The question.
+    /// Identifies the request.
     pub ticket: RemoteTicket,
     /// The block.
     pub name: Multihash,
@@ -132,14 +132,14 @@ pub struct PayloadRequest {
     pub length: u32,
 }
 
-/// The answer to a fetch that can't be served.
+/// The response to a fetch that can't be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadMissing {
     /// The ticket of the fetch.
     pub ticket: RemoteTicket,
     /// The block.
     pub name: Multihash,
-    /// Why.
+    /// The reason.
     pub reason: MissingReason,
 }
 
@@ -157,7 +157,7 @@ pub enum MissingReason {
 /// The header before a payload on the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BulkHeader {
-    /// A payload to be stored by the receiver, answered by a [`PushReceipt`].
+    /// A payload to be stored by the receiver, acknowledged by a [`PushReceipt`].
     Push {
         /// The push.
         ticket: RemoteTicket,

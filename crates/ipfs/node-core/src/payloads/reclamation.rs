@@ -1,8 +1,8 @@
 //! Deletion of unused blocks: blocks without a row, an entry in the un-compacted log, or a lease.
 //!
-//! The state machine owns the rows, so the question about rows is an effect, and the answer is an input. The question
-//! can't race with applied entries. A block gets a row only through an entry, and the ledger cancels a question as soon
-//! as the name gets an entry, a lease or a put, or is deleted; a late answer has an outdated ticket and is ignored.
+//! The state machine owns the rows, so a row query is an effect, and its response is an input. The query can't race
+//! with applied entries. A block gets a row only through an entry, and the ledger cancels a query as soon as the name
+//! gets an entry, a lease or a put, or is deleted; a late response has an outdated ticket and is ignored.
 //!
 //! No deletion starts before replay has rebuilt the set of names, and names leave the set only through a *synced*
 //! compaction.
@@ -34,9 +34,10 @@ pub(crate) struct Reclamation {
     checks: BTreeMap<CheckTicket, ReclaimCheck>,
     checking: usize,
     sweep: StartupSweep,
-    /// Whether the next page of the store answers another component. Pages have no tickets.
+    /// Whether the next page of the store's listing was requested by another component. Pages have no tickets to tell
+    /// them apart.
     is_lent: bool,
-    /// Holds the sweep: the blocks of lost entries would look like orphans.
+    /// If set, the sweep waits: the blocks of lost log entries would look like orphans.
     lost: Option<LostTail>,
 }
 
@@ -57,8 +58,8 @@ enum StartupSweep {
         after: Option<Multihash>,
         until: u64,
     },
-    /// A page, or the answer about its rows, is expected. `again` is the tick from which on the sweep then starts again,
-    /// if it has to: a second page beside this one could be taken for it.
+    /// Waiting for a page, or for the response to its row query. `again` is the tick at which the sweep restarts
+    /// afterwards, if it has to: a second page requested now could be mistaken for this one.
     Page {
         again: Option<u64>,
     },
@@ -120,7 +121,7 @@ impl Reclamation {
         is_free
     }
 
-    /// A page has arrived: tells whether the page answers another component.
+    /// Records that a page has arrived. Returns whether another component requested it.
     pub(crate) const fn end_loan(&mut self) -> bool {
         core::mem::replace(&mut self.is_lent, false)
     }
@@ -145,7 +146,7 @@ impl Reclamation {
         self.ask(CheckTicket(tickets.draw()), ReclaimCheck::Swept(unknown, next), names, out);
     }
 
-    /// Handles the answer to a row question.
+    /// Handles the response to a row query.
     pub(crate) fn rows_checked<P: Payload>(
         &mut self,
         ticket: CheckTicket,

@@ -1,7 +1,7 @@
 //! How far each member lags behind the leader.
 //!
-//! Payload debt is write downtime: when an up-to-date voter fails, no entry commits until another voter has copied the
-//! missing payloads. So a majority plus one more voter should be close to the end of the log.
+//! Payload lag can turn into write downtime: when an up-to-date voter fails, no entry commits until another voter has
+//! copied the missing payloads. So a majority plus one more voter should be close to the end of the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 
 /// How far a member lags, as known to the leader.
 ///
-/// A member without an answer to this leader yet counts as empty.
+/// A member that hasn't responded to this leader yet counts as empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicationLag {
     /// The member.
@@ -23,7 +23,7 @@ pub struct ReplicationLag {
     pub entries: u64,
 }
 
-/// The leader's view of the logs, the input for computing debts.
+/// The leader's view of the logs, the input for computing replication lag.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LagInputs {
     /// The index up to which each member's log is known to match the leader's. A missing member counts as empty.
@@ -36,14 +36,15 @@ pub struct LagInputs {
     pub state_bytes: u64,
 }
 
-/// Whether the group can lose a voter without waiting for a voter that is far behind.
+/// Whether the group can lose a voter and still commit, without waiting for a voter that is far behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuorumReserve {
     /// Every active configuration has one or two voters: the majority is all of them, so none may fail anyway.
     Impossible,
-    /// In every active configuration with more than two voters, a majority plus one voter are close.
+    /// In every active configuration with more than two voters, a majority plus one voter are close to the end of the
+    /// leader's log.
     Enough,
-    /// In some active configuration, fewer voters are close.
+    /// In some active configuration, too few voters are close to the end of the leader's log.
     Short {
         /// The voters of all active configurations that are not close.
         far: BTreeSet<NodeId>,

@@ -14,12 +14,12 @@ pub(crate) struct RetainedLog {
     total: RetentionCost,
 }
 
-/// What a compaction would free.
+/// The space that retained log entries take, which a compaction would free.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RetentionCost {
     /// Bytes on the disk.
     pub(crate) bytes: u64,
-    /// Each deleted block has a record in memory.
+    /// The number of deleted blocks. Each has a record in memory.
     pub(crate) deleted_blocks: u64,
 }
 

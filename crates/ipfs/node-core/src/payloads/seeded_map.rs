@@ -26,7 +26,7 @@ pub(crate) fn shrink<K: Hash + Eq, V>(map: &mut SeededMap<K, V>) {
     }
 }
 
-/// A busy node needs room for about so many blocks.
+/// The capacity that is kept when a map shrinks: a busy node tracks about this many blocks.
 const KEPT_MIN: usize = 4_096;
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ pub(crate) struct ServedFetches {
 }
 
 impl ServedFetches {
-    /// Handles a peer's fetch. A repeated fetch gets no second copy while the first answer is on its way.
+    /// Handles a peer's fetch. A repeated fetch gets no second copy while the first response is on its way.
     pub(crate) fn asked<P: Payload>(
         &mut self,
         from: NodeId,
@@ -34,7 +34,7 @@ impl ServedFetches {
         (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
         if let Some((_, open)) = self.tickets.get(&(from, fetch.name)).and_then(|serve| self.open.get_mut(serve)) {
-            // A refusal that is still to come answers the newest question.
+            // If the read ends in a refusal, that refusal carries the ticket of the newest request.
             open.ticket = fetch.ticket;
             return;
         }

@@ -1,4 +1,4 @@
-//! Room for a snapshot: a full store drops the blocks that the snapshot doesn't name.
+//! Frees space for a snapshot: a full store drops the blocks that the snapshot doesn't name.
 //!
 //! The store and the snapshot both list names in order, so a page of each is enough for the comparison.
 //!
@@ -30,7 +30,7 @@ use crate::payloads::manifest::{MoreRows, SnapshotChunk};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
 
-/// A walk through the store.
+/// One pass through the store that drops the blocks which a snapshot doesn't name.
 #[derive(Debug)]
 pub(crate) struct SnapshotCleanup {
     /// Stored blocks that are not compared yet.
@@ -63,7 +63,7 @@ impl SnapshotCleanup {
     /// Takes a page of the store, unless an earlier walk asked for the page.
     pub(crate) fn listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.listing == StoreListingState::Asked {
-            // A store that withholds its listing would be asked for ever.
+            // An empty page ends the listing too. Otherwise a store that returns no entries would be asked for ever.
             self.listing = if next.is_none() || entries.is_empty() {
                 StoreListingState::Over
             } else {

@@ -30,14 +30,14 @@ use crate::payloads::tickets::TicketIssuer;
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotExports {
     open: BTreeMap<ExportTicket, ExportState>,
-    /// Deleted blocks whose length the store has yet to tell, with their delete entry.
+    /// Deleted blocks whose length the store hasn't reported yet, with their delete entry.
     unmeasured: BTreeMap<Multihash, LogIndex>,
 }
 
 #[derive(Debug)]
 struct ExportState {
     to: NodeId,
-    /// The ticket of the receiver's question.
+    /// The ticket of the receiver's request.
     asked: RemoteTicket,
     /// The log after this entry is kept.
     pinned: LogIndex,
@@ -68,7 +68,7 @@ enum ExportReadState {
 }
 
 impl SnapshotExports {
-    /// Handles a request for a snapshot. A member has at most one export; a repeated question gets the same answer.
+    /// Handles a request for a snapshot. A member has at most one export; a repeated request gets the same response.
     pub(crate) fn wanted<P>(
         &mut self,
         from: NodeId,
@@ -142,7 +142,7 @@ impl SnapshotExports {
             return;
         };
         export.note_request(now);
-        // Send one chunk at a time, so that repeated questions cost nothing.
+        // Send one chunk at a time, so that repeated requests cost nothing.
         if export.reading == ExportReadState::Idle {
             export.reading = ExportReadState::Chunk;
             let rows_max = config.chunk_rows_max;
@@ -298,5 +298,5 @@ fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: Snap
     }
 }
 
-/// A receiver lacking at most so many entries counts as caught up.
+/// A receiver that is at most this many entries behind counts as caught up.
 const LEVEL_ENTRIES_MAX: u64 = 16;

@@ -8,8 +8,8 @@
 //! chunks of different snapshots are never mixed, and received payloads are kept. While payloads arrive, and afterwards
 //! until the log has caught up, the exporting peer is regularly asked to keep its log.
 //!
-//! A node without room first reads the names of a snapshot only to drop other blocks. A block that no peer delivers is
-//! passed over. An import that can't finish for either reason begins again, with growing pauses.
+//! A node without enough free space first reads the names of a snapshot only to drop other blocks. A block that no peer
+//! delivers is skipped. An import that can't finish for either reason begins again, with growing pauses.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -47,13 +47,13 @@ pub(crate) struct SnapshotImport {
     pub(crate) snapshot_blocks: u64,
 }
 
-/// What the attempts since the first offer have met.
+/// The failures of the import attempts since the first offer.
 #[derive(Debug)]
 struct ImportFailures {
     lost: LostBlocks,
-    /// Whether the store has dropped blocks since an import last stopped for lack of room.
+    /// Whether the store has dropped blocks since an import last stopped for lack of space.
     has_shed: bool,
-    /// The bytes of a snapshot that didn't fit even so.
+    /// The size of a snapshot that didn't fit even after the store had dropped the other blocks.
     unfit_bytes: Option<u64>,
     pauses: u32,
     /// The attempts that ended because a chunk didn't come in time.
@@ -63,7 +63,8 @@ struct ImportFailures {
 impl ImportFailures {
     const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
 
-    /// The ticks that a request for a chunk gets. One silence may be a dead peer; further ones suggest a slow line.
+    /// The timeout of a chunk request, in ticks. One timeout may mean a dead peer; repeated timeouts suggest a slow
+    /// link.
     fn chunk_timeout(&self, config: &ExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
         doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
@@ -94,7 +95,7 @@ enum ImportStage {
         asked_at: u64,
     },
     Pulling(Box<SnapshotDownload>),
-    /// All blocks are here, except some that only members that are away may have.
+    /// All blocks are here, except some that only members that are down may have.
     Resting {
         until: u64,
     },
@@ -135,7 +136,7 @@ struct SnapshotDownload {
     told_at: u64,
     /// When the last payload was found durable.
     moved_at: u64,
-    /// Set if the names only serve to make room.
+    /// Set if the snapshot's names are read only to free space in the store.
     snapshot_cleanup: Option<SnapshotCleanup>,
     /// Whether rows were left out, so that the snapshot can't be installed.
     has_gaps: bool,
@@ -237,7 +238,7 @@ impl SnapshotImport {
         self.newest = self.newest.max(position);
     }
 
-    /// A missed block may be available now.
+    /// Ends the wait for unavailable blocks, since one of them may be available now.
     pub(crate) const fn end_rest(&mut self) {
         if let ImportStage::Resting { until } = &mut self.stage {
             *until = 0;
@@ -428,8 +429,8 @@ impl SnapshotImport {
 
     /// Handles a block missing at all reachable peers, including the leader.
     ///
-    /// The import goes on without the block. The row stays only if the block is lost for certain: an earlier snapshot
-    /// missed the same row, and no member is away.
+    /// The import continues without the block. The row stays only if the block is lost for certain: an earlier snapshot
+    /// missed the same row, and no member is down.
     pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
@@ -468,7 +469,8 @@ impl SnapshotImport {
             ImportStage::Pulling(pull) => {
                 let timeout = self.failures.chunk_timeout(round.config);
                 if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(timeout) <= round.now) {
-                    // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
+                    // On a slow link, the chunk may be queued behind a large block, which a restart of the import would
+                    // discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
                     if pull.requests >= CHUNK_REQUESTS_MAX && !awaits_blocks {
                         self.failures.silences = self.failures.silences.saturating_add(1);
@@ -487,7 +489,8 @@ impl SnapshotImport {
         }
     }
 
-    /// Begins again after a pause if payloads find no room: a newer snapshot may name fewer blocks.
+    /// Restarts the import after a pause if the store has no space for its payloads: a newer snapshot may name fewer
+    /// blocks.
     fn monitor_capacity<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &self.stage else { return };
         if !round.lacks_space || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
@@ -503,7 +506,7 @@ impl SnapshotImport {
             self.failures.pauses = self.failures.pauses.saturating_add(1);
             self.ask(round);
         } else if waited == pause / 2 && self.failures.unfit_bytes.is_some() {
-            // A peer has few exports, and other members need their turn.
+            // Close the export: a peer serves only a few at a time, and other members may need one.
             round.out.push(ExchangeEffect::Send { to: *from, message: ExchangeMessage::ExportClosed(*export) });
         }
     }

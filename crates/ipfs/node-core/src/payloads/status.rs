@@ -62,7 +62,7 @@ pub struct ExchangeStatus {
     pub serves: usize,
     /// Bytes of inlined bodies not yet written to the store.
     pub inline_bytes: u64,
-    /// Deletions and row questions under way.
+    /// Deletions and row queries under way.
     pub reclaims: usize,
     /// Blocks reclaimed since the start.
     pub reclaimed: u64,
@@ -105,11 +105,11 @@ impl LeaseCounts {
 pub struct LaneStatus {
     /// The peer.
     pub peer: NodeId,
-    /// Bytes handed to the lane and not answered.
+    /// Bytes handed to the lane and not acknowledged yet.
     pub bytes: u64,
-    /// Pushes handed to the lane and not answered.
+    /// Pushes handed to the lane and not acknowledged yet.
     pub pushes: usize,
-    /// Puts queued for room because the quorum may need this peer.
+    /// Puts queued for capacity because the quorum may need this peer.
     pub waiting: usize,
     /// Bytes of puts not pushed since the start because the lane was full. The peer fetches the payloads when their
     /// entries arrive.
@@ -125,7 +125,7 @@ pub enum SnapshotImportStatus {
     Running,
 }
 
-/// How far the sweep for orphans of earlier lives is.
+/// The progress of the sweep for orphans that earlier runs of the process left in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SweepStatus {
     /// The sweep waits for the end of replay.
@@ -141,7 +141,8 @@ pub enum SweepStatus {
 pub enum StoreStatus {
     /// The store accepts writes.
     Working,
-    /// A write failed for lack of space, and the store still [lacks room](crate::payloads::Exchange::lacks_space).
+    /// A write failed for lack of space, and the store still [has no free
+    /// space](crate::payloads::Exchange::lacks_space).
     Full,
     /// Writes are in progress, but none has ended for a while.
     Stalled,

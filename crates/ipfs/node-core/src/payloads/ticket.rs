@@ -24,8 +24,8 @@ pub struct ServeTicket(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExportTicket(pub u64);
 
-/// A question about catalog rows.
+/// Identifies a query about catalog rows.
 ///
-/// The exchange chooses the number and ignores answers to outdated questions.
+/// The exchange chooses the number, and ignores responses to outdated queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckTicket(pub u64);

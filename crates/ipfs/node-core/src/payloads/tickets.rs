@@ -1,4 +1,4 @@
-//! Draws tickets and recognises the tickets of the current process.
+//! Issues tickets and recognises the tickets of the current process.
 
 use blockraft_types::{BootNonce, Incarnation, RemoteTicket};
 
@@ -24,7 +24,7 @@ impl TicketIssuer {
         RemoteTicket { incarnation: self.incarnation, boot: self.boot, counter }
     }
 
-    /// The counter of a ticket drawn by this process. Late answers to an earlier process must not match current
+    /// The counter of a ticket issued by this process. Late responses to an earlier process must not match current
     /// requests.
     pub(crate) fn own(&self, ticket: RemoteTicket) -> Option<u64> {
         (ticket.incarnation == self.incarnation && ticket.boot == self.boot).then_some(ticket.counter)

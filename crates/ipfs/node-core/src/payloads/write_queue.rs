@@ -12,7 +12,7 @@ pub(crate) struct WriteQueue {
     bytes: u64,
 }
 
-/// The place of a block in the queue, until the block is removed.
+/// The position of a block in the queue, until the block is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct QueuePosition(u64);
 
@@ -34,8 +34,8 @@ impl WriteQueue {
         }
     }
 
-    /// Removes the oldest block, if a store with a backlog of `backlog` bytes has room for that block. An idle store
-    /// takes any block.
+    /// Removes the oldest block, if a store with a backlog of `backlog` bytes has capacity for that block. An idle
+    /// store takes any block.
     pub(crate) fn pop(&mut self, backlog: u64, backlog_max: u64) -> Option<Multihash> {
         let (&position, &BlockDescriptor { name, length }) = self.blocks.first_key_value()?;
         if backlog > 0 && backlog + u64::from(length) > backlog_max {

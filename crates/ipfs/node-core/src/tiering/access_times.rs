@@ -27,7 +27,7 @@ struct AccessRecord {
     is_repeated: bool,
 }
 
-/// Copies of a lower rank are evicted first.
+/// The eviction priority of a local copy. Copies with a lower rank are evicted first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EvictionRank {
     pub(crate) has_links: bool,
@@ -76,7 +76,7 @@ fn fingerprint(name: &Multihash) -> u64 {
 
 const GENERATION_MAX: usize = 1 << 19;
 
-/// A read counts for so many evictions, each of about an eighth of the room.
+/// A read is remembered for this many evictions, each of which frees about an eighth of the local capacity.
 const EVICTIONS_MAX: u16 = 64;
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
-//! Whether a put should wait for the uploads. The catalog tells, so followers judge like the leader.
+//! Decides whether a put should wait for the uploads. The decision depends only on the catalog, so followers reach the
+//! same result as the leader.
 
 use blockraft_catalog::tiering::{BucketTier, TierPhase};
 use blockraft_types::NodeId;
 
 use crate::tiering::policy::{ColdPolicy, disk_bytes_for};
 
-/// Whether queued blocks take much of the local room, and `leader` is uploading them.
+/// Whether queued blocks take up much of the local capacity, and `leader` is uploading them.
 ///
-/// The object store ends a request without progress, and the leader reports that. So no pack is too slow.
+/// The object store aborts a request that makes no progress, and the leader reports that failure. So no upload counts
+/// as too slow here.
 #[must_use]
 pub fn is_draining(policy: &ColdPolicy, tier: &BucketTier, leader: NodeId) -> bool {
     let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(disk_bytes_for(0)));
@@ -17,9 +19,9 @@ pub fn is_draining(policy: &ColdPolicy, tier: &BucketTier, leader: NodeId) -> bo
         && failure.is_none_or(|failure| SIDE_TASKS.iter().any(|task| failure.as_str().starts_with(task)))
 }
 
-/// The chore that uploads the queued blocks.
+/// The task that uploads the queued blocks.
 pub(crate) const PACKING: &str = "packing";
 
-/// The chores whose failures stop neither uploads nor evictions.
+/// The tasks whose failures stop neither uploads nor evictions.
 const SIDE_TASKS: [&str; 6] =
     ["purging:", "removing restore points:", "scrubbing:", "storing a checkpoint:", "sweeping:", "tidying packs:"];

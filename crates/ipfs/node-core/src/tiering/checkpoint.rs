@@ -31,7 +31,8 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointer {
-    /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
+    /// The newest checkpoint with its time. Clocks may differ, so the time at which this leader first saw the
+    /// checkpoint is used if it is earlier.
     newest: Option<(CommandPosition, u64)>,
     survey: CheckpointSurvey,
     /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
@@ -87,7 +88,7 @@ impl Checkpointer {
         Ok(refusals)
     }
 
-    /// Stores a checkpoint or a restore point, if one is due. `age` has the seconds since the newest checkpoint.
+    /// Stores a checkpoint or a restore point, if one is due. `age` is the seconds since the newest checkpoint.
     async fn store(&mut self, round: &TaskRound<'_>, age: u64) -> Result<PauseBeats, ColdError> {
         if round.tier.backfill != BackfillProgress::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
@@ -116,7 +117,7 @@ impl Checkpointer {
         Ok(pause)
     }
 
-    /// Stores a restore point, if one is due. False if the point has nothing to build on.
+    /// Stores a restore point, if one is due. Returns false if there is no earlier state for the point to build on.
     async fn keep_points_up(&mut self, round: &TaskRound<'_>) -> Result<bool, ColdError> {
         if self.points.is_due(round) {
             trust_own_catalog(round)?;
@@ -156,7 +157,8 @@ impl Checkpointer {
         Ok((begun, backup))
     }
 
-    /// Outlasts an outage, and stores the restore points that fall due during a long checkpoint.
+    /// Uploads a chunk, retrying during a bucket outage. Also stores the restore points that become due during a long
+    /// checkpoint.
     async fn put_chunk(
         &mut self,
         round: &TaskRound<'_>,
@@ -183,7 +185,7 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// `age` has the seconds since the newest checkpoint.
+    /// Whether a checkpoint is due. `age` is the seconds since the newest checkpoint.
     fn is_due(&self, round: &TaskRound<'_>, age: u64) -> bool {
         let tier = &round.tier;
         let Some(newest) = tier.published().next_back() else {
@@ -203,7 +205,7 @@ fn trust_own_catalog(round: &TaskRound<'_>) -> Result<(), ColdError> {
     if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
 }
 
-/// Whether the checkpoint was given up, or has enough successors.
+/// Whether the checkpoint can be removed: it was abandoned, or there are enough newer ones.
 fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
     let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
     match checkpoint.state {
@@ -233,7 +235,7 @@ async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Che
     round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
 }
 
-/// Reports a failed request, and waits before its repetition.
+/// Reports a failed request, and waits before the retry.
 async fn pause_after(round: &TaskRound<'_>, error: &ColdError) -> Result<(), ColdError> {
     if !round.work.tiering_state.note(TASK, Some(error.to_string())) {
         warn!(chore = TASK, %error, "bucket_chore_failed");

@@ -1,4 +1,5 @@
-//! During a move, each member compares the copy of the folder with its catalog, whose packs stand still.
+//! During a move to another bucket, each member compares the copied prefix with its catalog, whose packs don't change
+//! meanwhile.
 //!
 //! An object that the copy lacks fails the move if the old bucket has it, and not if it is missing there too. If the
 //! old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the leader lists the new
@@ -39,9 +40,9 @@ impl BucketPrefix {
     }
 }
 
-/// Fails unless this member can use the folder of `moved`, and finds each needed object there with its length.
+/// Fails unless this member can use the prefix of `moved`, and finds each needed object there with its length.
 ///
-/// A move that accepts data loss needs only the objects that can still be copied from the old folder.
+/// A move that accepts data loss needs only the objects that can still be copied from the old prefix.
 pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(), ColdError> {
     let open = async {
         let copy = round.host.prefix(moved).await?;
@@ -58,7 +59,7 @@ pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(
         opened => opened?,
     };
     copy.probe(round.member.node(), round.host.random()).await?;
-    // The member's keys may fit only the new server.
+    // The member's credentials may work only for the new server.
     let old = match round.prefix().await {
         Ok(old) => old.check_marker().await.is_ok().then_some(old),
         Err(_) => None,
@@ -133,7 +134,7 @@ impl ComparedPrefixes {
                 }
             }
         }
-        // The catalog doesn't name each point, so only the old folder can tell of a missing one.
+        // The catalog doesn't list every restore point, so only the old prefix can show that one is missing.
         let Some(old) = &self.old else { return Ok(()) };
         let end = manifest::id(tier.history.map_or(0, |history| history.newest.time).saturating_add(1), 0);
         for prefix in [POINTS, CATALOGS] {
@@ -148,7 +149,8 @@ impl ComparedPrefixes {
         Ok(())
     }
 
-    /// The copy may lack only an object that the old folder is seen to lack too, or to have with less than `length`.
+    /// Accepts that the copy lacks an object only if the old prefix is seen to lack it too, or has it with fewer than
+    /// `length` bytes.
     async fn excuse(&self, key: &str, length: u64) -> Result<(), ColdError> {
         match &self.old {
             Some(old) if old.read(key, length.saturating_sub(1)..length).await?.is_none() => old.check_marker().await,

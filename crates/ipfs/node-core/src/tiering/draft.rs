@@ -1,4 +1,4 @@
-//! A checkpoint or a restore point on its way into the bucket: first its queued blocks, then the chunks of its catalog.
+//! A checkpoint or restore point that is being uploaded: first its queued blocks, then the chunks of its catalog.
 
 use blockraft_catalog::tiering::{CommandPosition, TieredBlock};
 use blockraft_catalog::{CatalogState, RowError};
@@ -26,7 +26,7 @@ pub(crate) struct CheckpointDraft {
 
 impl CheckpointDraft {
     /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
-    /// catalog is an increment over `parent`, or else whole. The caller has the turn of the queue.
+    /// catalog is an increment over `parent`, or a full dump if there is no parent. The caller holds `queue_lock`.
     pub(crate) async fn take(
         round: &TaskRound<'_>,
         time: u64,
@@ -51,7 +51,8 @@ impl CheckpointDraft {
         };
         through = through.max(pack_all(round, &open.take(), &mut lost).await?);
         drop(hold);
-        // With another leader at work, an earlier time could get a later state, or a parent could be gone.
+        // If another leader is active, a checkpoint with an earlier time could get a later state, or the parent could
+        // have been removed.
         let (tier, _) = round.tier_now()?;
         let is_parent_gone = parent.zip(tier.history).is_some_and(|(it, history)| it.base() < history.oldest.base);
         if tier.history.is_some() && tier.checkpoint_time != time || is_parent_gone {

@@ -12,7 +12,7 @@ pub enum ColdError {
     /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] ObjectError),
-    /// The bucket answers, but isn't the cluster's.
+    /// The bucket responds, but isn't the cluster's.
     #[error(
         "the bucket lacks {key}: check that all members reach the same server, or have the directory mounted. If only \
          this object was deleted, `blockraft bucket attach` replaces it"
@@ -39,19 +39,19 @@ pub enum ColdError {
         /// The block.
         name: Multihash,
     },
-    /// The disk or the bound on local bytes has no room for a block.
+    /// A block doesn't fit on the disk, or within the limit on local bytes.
     #[error("not enough space for the bucket's blocks: free disk space, or raise `local_bytes`")]
     NoSpace,
     /// The state of the cluster has changed since the work began.
     #[error("the state of the bucket changed meanwhile")]
     Outdated,
-    /// The log took no command, or confirmed no read.
+    /// The cluster didn't commit a command, or didn't confirm a read.
     #[error("{0}")]
     Cluster(String),
     /// The member's own catalog or block store failed.
     #[error("{0}")]
     Local(String),
-    /// Another cluster has marked the folder as its own.
+    /// Another cluster has marked the prefix as its own.
     #[error(
         "another cluster has taken over the prefix: stop one permanently. Its marker is {key}. To keep this one, \
          see `blockraft backup undo-takeover --help`"
@@ -60,10 +60,10 @@ pub enum ColdError {
         /// The key of the other cluster's marker.
         key: String,
     },
-    /// A takeover has noticed a living cluster, or another takeover.
+    /// A takeover has noticed a running cluster, or another takeover.
     #[error("a running cluster or another takeover uses {prefix}: stop all its members, or restore without a takeover")]
     InUse {
-        /// The name of the folder.
+        /// The name of the prefix.
         prefix: String,
     },
     /// The copy for a move is incomplete or outdated.
@@ -103,7 +103,8 @@ pub enum ColdError {
     },
 }
 
-/// Puts off the bucket's refusals until the end of a round: a locked object mustn't stop the work on others.
+/// Defers the errors of requests that the bucket refused until the end of a round, so that one locked object doesn't
+/// stop the work on others.
 #[derive(Debug, Default)]
 pub(crate) struct DeferredErrors {
     first: Option<ColdError>,
@@ -111,7 +112,7 @@ pub(crate) struct DeferredErrors {
 }
 
 impl DeferredErrors {
-    /// Runs `work`, unless so many requests were refused that the key is the likely cause.
+    /// Runs `work`, unless so many requests were refused that the access key is the likely cause.
     pub(crate) async fn attempt<T>(
         &mut self,
         work: impl Future<Output = Result<T, ColdError>>,

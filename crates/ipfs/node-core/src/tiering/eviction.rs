@@ -1,6 +1,7 @@
-//! Each member deletes copies of packed blocks by their [`EvictionRank`], once the copies take 5/8 of the room, down to half.
+//! Each member deletes copies of packed blocks by their [`EvictionRank`], once the copies take 5/8 of the local
+//! capacity, down to half.
 //!
-//! A first walk through the store measures the bytes by rank, and a second walk evicts. So the chore keeps no list of
+//! A first walk through the store measures the bytes by rank, and a second walk evicts. So the task keeps no list of
 //! blocks, and also finds copies that a repair has brought back.
 //!
 //! A block can be evicted only after its pack was read back and recorded in the log, and not if the bucket reports the
@@ -28,9 +29,10 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
-    /// The end of the last walks, and the rest after them. The rest is longer if nothing could be evicted.
+    /// When the last walks through the store ended, and how long to pause after them. The pause is longer if nothing
+    /// could be evicted.
     rest: Option<(Duration, Duration)>,
-    /// The blocks in packs at the last look.
+    /// The number of blocks in packs at the last check.
     packed: u64,
 }
 
@@ -39,11 +41,12 @@ pub(crate) struct Evictor {
 #[derive(Debug, Default)]
 struct EvictableBytes(BTreeMap<EvictionRank, (u64, LogIndex)>);
 
-/// The bucket's answers about the packs of one eviction.
+/// Whether the bucket has each pack, cached for the duration of one eviction.
 #[derive(Debug, Default)]
 struct PackPresence {
     is_there: BTreeMap<CommandPosition, bool>,
-    /// The catalog is trusted from then on: puts need the room most during an outage.
+    /// Whether a request to the bucket has failed. The catalog is trusted from then on, because puts need the space
+    /// most during an outage.
     has_failed: bool,
 }
 
@@ -68,8 +71,9 @@ impl Evictor {
         {
             let compacted = compact(round, through).await?;
             if compacted < through && tiering_state.is_crowded(&round.policy) {
-                // The log needs some of the chosen copies, and puts wait for room: copies of a higher rank go instead.
-                // A new measurement decides, since the gauge may have counted the puts during the first walk twice.
+                // The log still needs some of the chosen copies, and puts are waiting for space, so evict copies of a
+                // higher rank instead. Measure again first, since the puts during the first walk may have been counted
+                // twice.
                 let (present, ranks) = measure(round, compacted).await?;
                 if round.policy.is_crowded_by(present) {
                     rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
@@ -87,12 +91,13 @@ impl Evictor {
     }
 }
 
-/// The time until the store is measured without cause.
+/// The time after which the store is measured again even if nothing calls for it.
 fn recount(round: &TaskRound<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
-/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
+/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the byte
+/// count in the `TieringState`.
 async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), ColdError> {
     let counted = round.work.tiering_state.local_bytes();
     let mut bytes = 0;
@@ -112,7 +117,8 @@ async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, Evict
     }
 }
 
-/// Has the log compacted, and waits a while for that. Returns how far copies may go, at most `through`.
+/// Requests a log compaction, and waits a while for it. Returns the last entry whose copies may now be evicted, at most
+/// `through`.
 async fn compact(round: &TaskRound<'_>, through: LogIndex) -> Result<LogIndex, ColdError> {
     let mut compacted = round.member.want_compaction(through).await?;
     for _ in 0..COMPACTION_BEATS {
@@ -199,7 +205,7 @@ fn needs(rows: &TieringCatalog, copies: &[ListedBlock]) -> Result<Vec<Option<Log
 }
 
 impl PackPresence {
-    /// The copies, except those whose packs have vanished.
+    /// The copies that may be evicted: all except those whose packs are missing from the bucket.
     async fn dispensable(
         &mut self,
         round: &TaskRound<'_>,
@@ -218,7 +224,7 @@ impl PackPresence {
         Ok(dispensable)
     }
 
-    /// Whether the bucket denies the pack. Fails if the whole folder is gone.
+    /// Whether the bucket reports the pack as missing. Fails if the whole prefix is gone.
     async fn lacks(&mut self, round: &TaskRound<'_>, pack: &PackRecord) -> Result<bool, ColdError> {
         if !self.has_failed && !self.is_there.contains_key(&pack.id) {
             let asking = async { round.prefix().await?.has(pack).await }.boxed();
@@ -278,10 +284,10 @@ const RANKS_MAX: usize = 4_096;
 
 const RESPONSES_MAX: usize = 1 << 20;
 
-/// A bucket that is silent for longer counts as failed.
+/// A bucket that doesn't respond within this many beats counts as failed.
 const RESPONSE_BEATS: u32 = 30;
 
-/// A snapshot for another member may keep the log for longer.
+/// How long an eviction waits for a log compaction. A snapshot for another member may retain the log for longer.
 const COMPACTION_BEATS: u32 = 30;
 
 #[cfg(test)]
@@ -297,7 +303,7 @@ mod tests {
         let access_times = AccessTimes::default();
         let name = Multihash::of(HashCode::Blake3, b"");
         assert_eq!(ranks.covering(1), None);
-        // A store lists its copies by their hashes.
+        // A store lists its copies in hash order, so the indexes are shuffled.
         for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {
             ranks.add(access_times.rank(&name, index), 10, index);
         }

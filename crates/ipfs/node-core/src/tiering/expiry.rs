@@ -1,4 +1,4 @@
-//! The leader gives up old restore points, and removes the chunks on which nothing builds.
+//! The leader expires old restore points, and removes the catalog chunks that no saved state builds on.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ impl PointExpirer {
     }
 }
 
-/// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
+/// Expires the points that aren't needed to restore any time from `since` on. Returns the id of the first later point.
 pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<String>, ColdError> {
     let Some(history) = round.tier.history else { return Ok(None) };
     let prefix = round.prefix().await?;
@@ -62,7 +62,7 @@ pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<S
         oldest = RestorePoint::new(CommandPosition::end_of(backup.position.index), backup.time, backup.base());
         break;
     }
-    // The manifests go before the hold on their packs ends: a takeover relies on each manifest that it finds.
+    // Delete the manifests before their packs are released: a takeover relies on every manifest that it finds.
     let expired = points.range(..id(oldest.time)).map(|(id, _)| manifest::point_key(id)).collect();
     let refusals = remove(round, expired).await?;
     if oldest != history.oldest {
@@ -72,7 +72,7 @@ pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<S
     refusals.end().map(|()| next)
 }
 
-/// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.
+/// The keys of this epoch's chunks that are older than the base of all points, and aren't a layer of a checkpoint.
 pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> Result<Vec<String>, ColdError> {
     let Some(history) = tier.history else { return Ok(Vec::new()) };
     let base = manifest::id(history.oldest.base, tier.epoch.0);

@@ -15,7 +15,8 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct BlockFetcher {
-    /// A question, and the pack through which all blocks are back for it. A failed round goes on from there.
+    /// The detach command, and the last pack up to which all blocks have been fetched back for it. A failed round
+    /// resumes from there.
     done: (CommandPosition, CommandPosition),
 }
 
@@ -90,5 +91,5 @@ pub(crate) async fn fetch_pack(
     }
 }
 
-/// Less than the data plane's limit for repairs.
+/// The number of copies stored concurrently. Below the data plane's limit for repairs.
 const KEPT_AT_ONCE: usize = 128;

@@ -1,6 +1,8 @@
-//! Notices in the prefix that say where an epoch left the old history, and whether it has adopted that history.
+//! Notice objects in the prefix. They record where an epoch forked from the old history, and whether it has adopted
+//! that history.
 //!
-//! The catalog soon forgets the first, and the old cluster can't see the second.
+//! The catalog isn't enough: it soon forgets the fork, and the old cluster can't see an adoption in the new cluster's
+//! catalog.
 //!
 //! - `forks/ID-EPOCH` is written by a takeover or forced recovery whose new epoch continues the state `ID`. It lets
 //!   `bucket adopt` refuse to discard later states unasked.
@@ -90,5 +92,5 @@ fn recovered_state(tier: &BucketTier) -> Option<String> {
     Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
 }
 
-/// The key of a notice says everything.
+/// The content of a notice. All its information is in its key.
 const NOTICE: &[u8] = b"\n";

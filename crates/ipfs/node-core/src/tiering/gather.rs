@@ -31,7 +31,7 @@ impl PackBatcher {
         full
     }
 
-    /// Whether no further block would join.
+    /// Whether the pack has no space for another block.
     pub(crate) fn is_full(&self, round: &TaskRound<'_>) -> bool {
         PackUploader::is_full(&round.policy, self.amount, 0)
     }
@@ -70,7 +70,8 @@ impl TaskRound<'_> {
         Ok(GatheredPack { reserved, lacking })
     }
 
-    /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` tells of a miss in an earlier span.
+    /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` says whether a block of an
+    /// earlier span had no copy.
     pub(crate) async fn collect(
         &self,
         prefix: &BucketPrefix,
@@ -85,7 +86,8 @@ impl TaskRound<'_> {
         let (indexes, blocks): (Vec<usize>, Vec<TieredBlock>) = missing(&copies).into_iter().unzip();
         let packed = self.read_packed(prefix, &blocks).await?;
         fill(&mut copies, indexes, packed);
-        // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
+        // Peers are slow to report that they lack a block. So stop asking after the first miss, and let the next
+        // attempt start at another block.
         let mut asked = missing(&copies);
         let random = self.host.random() as usize;
         let first = random.checked_rem(asked.len()).unwrap_or(0);
@@ -169,8 +171,8 @@ fn fill(copies: &mut [Option<Block>], indexes: Vec<usize>, found: Vec<Option<Blo
 
 const SPAN_BYTES_MAX: u64 = 8 << 20;
 
-/// What a block store reads with one call.
+/// The maximum number of blocks that a block store reads in one call.
 const SPAN_BLOCKS_MAX: usize = 1_000;
 
-/// Less than the data plane's limit for repairs.
+/// The number of blocks requested from peers concurrently. Below the data plane's limit for repairs.
 pub(crate) const ASKED_MAX: usize = 32;

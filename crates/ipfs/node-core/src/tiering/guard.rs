@@ -106,7 +106,7 @@ impl TaskRound<'_> {
 /// from the cluster's [`ReplacementMarker`], and otherwise rarely. It then updates that record.
 #[derive(Debug, Default)]
 pub(crate) struct OwnershipWatcher {
-    /// The members' failures at the last check.
+    /// The failures that the members had reported at the time of the last check.
     failures: Vec<Label>,
     /// Whether the cluster was marked as replaced in the last round.
     saw_record: bool,
@@ -128,7 +128,7 @@ impl OwnershipWatcher {
             known.forget_result();
         }
         self.saw_record = is_recorded;
-        // The check has found an unknown state, and needs a leader to tell whose it is.
+        // The check has found an unknown state, and needs a leader to find out which cluster saved it.
         if matches!(ownership, Err(ColdError::Cluster(_) | ColdError::Outdated)) {
             return Ok(1);
         }

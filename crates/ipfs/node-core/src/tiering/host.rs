@@ -1,4 +1,4 @@
-//! The seam between the work on a bucket and the surrounding process.
+//! The traits between tiered storage and the process that runs it.
 
 use core::any::Any;
 use core::time::Duration;
@@ -20,7 +20,7 @@ use crate::tiering::prefix::BucketPrefix;
 /// The catalog of the member.
 pub type TieringCatalog = CatalogReader<Arc<dyn Table>>;
 
-/// A catalog with a log, a bucket, time and chance: enough to store packs.
+/// Provides a catalog with a log, a bucket, a clock and random numbers: enough to store packs.
 #[async_trait]
 pub trait TieringHost: Send + Sync {
     /// The catalog.
@@ -38,10 +38,11 @@ pub trait TieringHost: Send + Sync {
     /// Runs blocking work.
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Commits a command, and waits for the local catalog. Returns the stamp; `None` for a refused command.
+    /// Commits a command, and waits for the local catalog. Returns the command's position; `None` for a refused
+    /// command.
     async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError>;
 
-    /// The [opened](BucketPrefix::open) folder of the cluster.
+    /// The [opened](BucketPrefix::open) prefix of the cluster.
     async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError>;
 }
 
@@ -94,10 +95,11 @@ pub trait TieringMember: TieringHost {
     /// A page of the block store.
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError>;
 
-    /// Repairs the local copy from a peer, with little patience. Tells whether a peer had a copy.
+    /// Repairs the local copy from a peer, with a short timeout. Returns whether a peer had a copy.
     async fn ask_peers(&self, name: Multihash, length: u32) -> bool;
 
-    /// Whether no member has a good copy of a visible block. False in doubt, as while a member is away.
+    /// Whether no member has a good copy of a visible block. False if that is uncertain, for example while a member is
+    /// down.
     async fn is_lost(&self, _name: Multihash, _length: u32) -> bool {
         false
     }
@@ -162,7 +164,7 @@ fn parts<'a>(
 }
 
 impl dyn TieringHost + '_ {
-    /// The result of blocking work.
+    /// Runs blocking work outside the async runtime, and returns its result.
     pub(crate) async fn aside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

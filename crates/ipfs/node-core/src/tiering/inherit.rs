@@ -1,4 +1,4 @@
-//! A restored catalog records packs that are in its folder already. Only their indexes are read.
+//! A restored catalog records packs that are in its prefix already. Only their indexes are read.
 //!
 //! In a takeover, the log advances past the id of each pack whose index lists a needed block, and `Inherit`, `Locate`
 //! and `Seal` record the pack. A repeated ordinary restore reuses the packs of its earlier attempt in the same way, but
@@ -15,7 +15,8 @@ use crate::tiering::error::ColdError;
 use crate::tiering::host::TieringHost;
 use crate::tiering::prefix::origin_of;
 
-/// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
+/// Records the locations of unpacked blocks in the existing packs whose keys pass `accepts`. `state` is the position of
+/// the checkpoint.
 ///
 /// The blocks needn't be queued. A block is left as it is if it is only in packs without an intact index, or whose id the
 /// catalog can't take.
@@ -68,7 +69,7 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
     if offsets.is_empty() || lead > LEAD_MAX {
         return Ok(());
     }
-    // Ids are positions in the log, so the new log has to pass this one.
+    // Pack ids are log positions, so the new log has to advance past this pack's id.
     for _ in 0..lead {
         host.change(tier, ColdChange::WantCheckpoint).await?;
     }
@@ -88,5 +89,5 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
 /// Indexes that are read at a time.
 const READS_MAX: usize = 16;
 
-/// The most entries that are spent to reach the id of a pack.
+/// The maximum number of log entries that are appended to reach the id of a pack.
 const LEAD_MAX: u64 = 1 << 24;

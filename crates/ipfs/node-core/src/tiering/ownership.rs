@@ -1,4 +1,4 @@
-//! What a member knows about the other users of its cluster's prefix.
+//! Tracks whether other clusters use this cluster's prefix, as far as this member knows.
 
 use core::time::Duration;
 

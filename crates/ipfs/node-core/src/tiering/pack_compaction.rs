@@ -25,7 +25,7 @@ pub(crate) struct PackCompactor {
 }
 
 impl PackCompactor {
-    /// Deals with a page of packs.
+    /// Processes one page of packs.
     pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let after = self.after;
         let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
@@ -61,14 +61,15 @@ impl PackCompactor {
             repack_readable(round, &due).await?;
         }
         repacked?;
-        // A new leader soon reaches the place of the old one, and a purge takes several walks.
+        // Walk without pauses in two cases: a new leader should soon reach the pack where the old one stopped, and a
+        // purge takes several walks.
         self.has_walked |= self.after == CommandPosition::ZERO;
         let hurries = !self.has_walked || round.tier.purged < round.tier.purge_wanted;
         refusals.end().map(|()| if hurries && self.after != CommandPosition::ZERO { 0 } else { IDLE })
     }
 }
 
-/// Takes the next step in the life of a pack, if one is due.
+/// Moves a pack to the next stage of its lifecycle, if that is due.
 async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdError> {
     let tier = &round.tier;
     let now = round.host.seconds();
@@ -105,7 +106,7 @@ async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdErr
     }
 }
 
-/// Repacks without the packs whose reads are refused, as in an archive.
+/// Repacks the packs, except those that the bucket refuses to read, such as archived ones.
 async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
     let prefix = round.prefix().await?;
     let mut readable = Vec::new();
@@ -117,7 +118,7 @@ async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result
             Err(error) => return Err(error),
         }
     }
-    // A lone small pack has nothing to merge with, and would move in every round.
+    // A single small pack has nothing to merge with, and would be rewritten in every round.
     let is_futile = matches!(readable[..], [pack] if !pack.is_damaged && pack.live.blocks == pack.written.blocks);
     if is_futile || readable.len() == packs.len() { Ok(()) } else { repack(round, &readable).await }
 }
@@ -147,10 +148,10 @@ const fn weight(amount: BlockTotals) -> u64 {
     amount.bytes + 80 * amount.blocks
 }
 
-/// A pack is small below this part of a full pack.
+/// A pack counts as small if it is smaller than a full pack divided by this number.
 const SMALL_PART: u64 = 16;
 
-/// Small packs are merged once a page has so many.
+/// Small packs are merged once a page has this many of them.
 const MERGED_MIN: usize = 32;
 
 /// The beats between two attempts to heal a pack.

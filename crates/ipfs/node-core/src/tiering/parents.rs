@@ -153,7 +153,7 @@ fn is_outgrown(round: &TaskRound<'_>, parent: &BackupManifest) -> bool {
         || layers.len() >= CHECKPOINT_LAYERS_MAX
         // The dump has the names of the purged blocks.
         || dump.position.index < round.tier.purge_wanted.index()
-        // A purge drops the earlier checkpoints, so its own must be independent of each other.
+        // A purge drops the earlier checkpoints, so the checkpoints that it stores must be independent of each other.
         || round.policy.checkpoints_kept > 1 && round.tier.purged < round.tier.purge_wanted
 }
 
@@ -184,5 +184,5 @@ const SAMPLE_BYTES: u64 = 16 << 20;
 
 const CHECKPOINT_LAYERS_MAX: usize = 256;
 
-/// The layers of a point above those of its checkpoint.
+/// The maximum number of layers that a restore point adds to those of its checkpoint.
 const POINT_LAYERS_MAX: usize = 128;

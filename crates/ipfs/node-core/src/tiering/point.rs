@@ -47,7 +47,8 @@ use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::ColdError;
 use crate::tiering::tiering_context::TaskRound;
 
-/// The newest point, and its time, or the earlier time at which this leader saw it: clocks may differ.
+/// The newest restore point with its time. Clocks may differ, so the time at which this leader first saw the point is
+/// used if it is earlier.
 #[derive(Debug, Default)]
 pub(crate) struct PointTimer(Option<(CommandPosition, Duration)>);
 
@@ -70,7 +71,8 @@ impl PointTimer {
 /// Stores the present state as an increment over `parent`.
 pub(crate) async fn create(round: &TaskRound<'_>, parent: &BackupManifest) -> Result<BackupManifest, ColdError> {
     let prefix = round.prefix().await?;
-    // An outage mustn't use up times: they would run ahead of the clock.
+    // Check the bucket first. Otherwise each failed attempt during an outage would use up a timestamp, and the
+    // timestamps would run ahead of the clock.
     prefix.check_marker().await?;
     round.allow_saving().await?;
     let lock_guard = round.work.queue_lock.lock().await;

@@ -1,24 +1,24 @@
-//! The settings of a member's work on a bucket.
+//! A member's settings for tiered storage.
 
 use core::time::Duration;
 
 use blockraft_catalog::CatalogState;
 
-/// The settings of a member's work on a bucket. Except for `local_bytes`, those of the leader count.
+/// A member's settings for tiered storage. Except for `local_bytes`, the leader's settings apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ColdPolicy {
-    /// The room for blocks on this member. Without a bound, the default, the member evicts nothing.
+    /// The capacity for blocks on this member. Without a limit, which is the default, the member evicts nothing.
     pub local_bytes: Option<u64>,
-    /// A pack is closed once its blocks have so many bytes; 40 MiB by default, which is the most.
+    /// A pack is closed once its blocks have this many bytes; 40 MiB by default, which is also the maximum.
     pub pack_bytes: u64,
     /// How long blocks wait for a pack to fill; a minute by default.
     pub pack_delay: Duration,
     /// The time between two checkpoints of a cluster that changes; an hour by default.
     pub checkpoint_interval: Duration,
-    /// The number of checkpoints that stay, from 1 to 100; 2 by default.
+    /// The number of checkpoints that are kept, from 1 to 100; 2 by default.
     pub checkpoints_kept: usize,
-    /// A catalog of at most so many bytes is stored whole in each checkpoint; 256 KiB by default.
+    /// A catalog of at most this many bytes is stored whole in each checkpoint; 256 KiB by default.
     pub small_catalog_bytes: u64,
     /// The time between two restore points of a cluster that changes, unless `pack_delay` is longer; a minute by default.
     pub point_interval: Duration,
@@ -32,7 +32,7 @@ pub struct ColdPolicy {
     pub scrub_bytes_per_second: u64,
     /// Whether the default rate rises with the bytes in packs, so that a pass takes half of the interval; true by default.
     pub scrub_follows_size: bool,
-    /// The pause of a chore without work; 100 ms by default. All other pauses are multiples.
+    /// The pause of an idle task, called a *beat*; 100 ms by default. All other pauses are multiples of it.
     pub beat: Duration,
 }
 
@@ -57,14 +57,14 @@ impl Default for ColdPolicy {
 }
 
 impl ColdPolicy {
-    /// Whether all blocks of a cluster fit into the local room, and leave room for puts.
+    /// Whether all blocks of a cluster fit into the local capacity, with space left for puts.
     #[must_use]
     pub fn has_space_for(&self, state: &CatalogState) -> bool {
         self.eighths(7)
             .is_none_or(|space| state.bytes.saturating_add(state.blocks.saturating_mul(disk_bytes_for(0))) <= space)
     }
 
-    /// The bytes at which a pack is closed: the local room holds several packs.
+    /// The size at which a pack is closed, chosen so that several packs fit into the local capacity.
     pub(crate) fn full_pack_bytes(&self) -> u64 {
         self.pack_bytes.min(self.local_bytes.unwrap_or(u64::MAX) / 8).clamp(1, PACK_BYTES_MAX)
     }
@@ -76,18 +76,18 @@ impl ColdPolicy {
         self.scrub_bytes_per_second.max(needed.unwrap_or(0)).max(1)
     }
 
-    /// Whether copies of so many bytes nearly use up the local room.
+    /// Whether copies of this total size nearly use up the local capacity.
     pub(crate) fn is_crowded_by(&self, bytes: u64) -> bool {
         self.eighths(6).is_some_and(|mark| mark < bytes)
     }
 
-    /// So many eighths of the local room.
+    /// The given number of eighths of the local capacity, in bytes.
     pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
         self.local_bytes.map(|bytes| bytes / 8 * eighths)
     }
 }
 
-/// The room that a copy takes, with the store's records for its put and its delete.
+/// The disk space that a copy takes, with the store's records for its put and its delete.
 pub(crate) fn disk_bytes_for(length: u32) -> u64 {
     u64::from(length) + 256
 }

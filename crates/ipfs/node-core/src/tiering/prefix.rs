@@ -1,4 +1,4 @@
-//! The folder of a cluster in a bucket. The folder has the layout of a repository of backups.
+//! A cluster's prefix in a bucket. The prefix has the layout of a backup repository.
 //!
 //! The prefix is `PREFIX/CLUSTER-RANDOM`. A pack's name consists of its epoch, the position of its `Reserve` command,
 //! and a random number. The object `cluster` marks the prefix, or after a takeover an object in `holders/`. A member
@@ -22,7 +22,7 @@ use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MAN
 use crate::packs::{forks, manifest};
 use crate::tiering::error::ColdError;
 
-/// The objects of one attachment. Keys are relative to the folder.
+/// The objects of one attachment. Keys are relative to the prefix.
 #[derive(Clone, Debug)]
 pub struct BucketPrefix {
     pub(crate) store: Arc<dyn ObjectStore>,
@@ -32,26 +32,27 @@ pub struct BucketPrefix {
 }
 
 impl BucketPrefix {
-    /// The name of the folder for the attachment `id`.
+    /// The name of the prefix for the attachment `id`.
     #[must_use]
     pub fn name(cluster: ClusterId, id: u64) -> String {
         format!("{cluster}-{id:016x}")
     }
 
-    /// The name of the cluster's folder, which another cluster or attachment may have made.
+    /// The name of the cluster's prefix, which another cluster or attachment may have made.
     #[must_use]
     pub fn name_of(cluster: ClusterId, tier: &BucketTier) -> String {
         tier.tenure.as_ref().map_or_else(|| Self::name(cluster, tier.id), |tenure| tenure.folder.to_string())
     }
 
-    /// A folder, without a request. `holder` [names the marker](BucketTier::holder) after a takeover.
+    /// Creates the handle of a prefix, without any request to the bucket. `holder` [names the
+    /// marker](BucketTier::holder) after a takeover.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>, name: String, holder: Option<&Label>) -> Self {
         let marker = holder.map_or_else(|| CLUSTER_MARKER.to_owned(), |holder| format!("{HOLDERS}/{holder}"));
         Self { store, name, marker }
     }
 
-    /// Marks a new folder.
+    /// Creates a prefix by writing its marker.
     ///
     /// # Errors
     /// The request failed.
@@ -61,7 +62,7 @@ impl BucketPrefix {
         Ok(bucket_prefix)
     }
 
-    /// Opens a marked folder. The marker proves that the member reaches the same server as the others.
+    /// Opens a prefix that has a marker. The marker proves that the member reaches the same server as the others.
     ///
     /// # Errors
     /// The request failed, or the marker is missing.
@@ -99,7 +100,7 @@ impl BucketPrefix {
         }
         self.refuse_rival().await?;
         self.mark().await?;
-        // A takeover may have passed between the look and the put.
+        // A takeover may have happened between the check and the put.
         let alone = self.refuse_rival().await;
         if matches!(alone, Err(ColdError::TakenOver { .. })) {
             self.delete_unmarked(&self.marker).await?;
@@ -107,7 +108,7 @@ impl BucketPrefix {
         alone
     }
 
-    /// Removes the marker of a folder that was never used. A marker that stays does no harm.
+    /// Removes the marker of a prefix that was never used. A marker that stays does no harm.
     pub async fn abandon(self) {
         drop(self.delete_unmarked(&self.marker).await);
     }
@@ -120,7 +121,7 @@ impl BucketPrefix {
         layout::read(&*self.store, &self.path(key), range).await
     }
 
-    /// As [`read`](Self::read), for a range of a pack. Tells `progress` of the bytes as they arrive.
+    /// As [`read`](Self::read), for a range of a pack. Reports the bytes to `progress` as they arrive.
     ///
     /// # Errors
     /// The request failed.
@@ -142,7 +143,7 @@ impl BucketPrefix {
     /// Whether the object of a pack exists and isn't cut short. Reads one byte.
     ///
     /// # Errors
-    /// A request failed, or the marker is missing too, as in a folder that isn't mounted.
+    /// A request failed, or the marker is missing too, as in a directory that isn't mounted.
     pub async fn has(&self, pack: &PackRecord) -> Result<bool, ColdError> {
         let end = u64::from(pack.length);
         match self.read(&pack_key(pack), end.saturating_sub(1)..end).await? {
@@ -156,7 +157,8 @@ impl BucketPrefix {
         format!("{}/{key}", self.name)
     }
 
-    /// Checks that the folder is still there, and this cluster's: a disk may have been unmounted, or the folder taken over.
+    /// Checks that the prefix still exists, and belongs to this cluster: a disk may have been unmounted, or the prefix
+    /// taken over.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -170,7 +172,7 @@ impl BucketPrefix {
         }
     }
 
-    /// Fails if the folder has the marker of another cluster.
+    /// Fails if the prefix has the marker of another cluster.
     pub(crate) async fn refuse_rival(&self) -> Result<(), ColdError> {
         self.rival().await?.map_or(Ok(()), |key| Err(ColdError::TakenOver { key: self.path(&key) }))
     }
@@ -186,7 +188,8 @@ impl BucketPrefix {
         Ok(is_back.then(|| CLUSTER_MARKER.to_owned()))
     }
 
-    /// Shows a [takeover](Self::take_over), or the adoption of another epoch, that this cluster runs, by deleting its call.
+    /// Deletes the call object of a [takeover](Self::take_over), or of an adoption by another epoch, to signal that
+    /// this cluster is still running.
     pub(crate) async fn respond_to_takeover(&self, epoch: Epoch) -> Result<(), ColdError> {
         if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
             self.delete_signal(&call_key()).await?;
@@ -194,7 +197,8 @@ impl BucketPrefix {
         Ok(())
     }
 
-    /// Leaves a call that the running members of every other epoch delete within 300 [beats](crate::tiering::ColdPolicy::beat).
+    /// Writes a call object, which the running members of every other epoch delete within 300
+    /// [beats](crate::tiering::ColdPolicy::beat).
     ///
     /// # Errors
     /// A request failed.
@@ -202,7 +206,7 @@ impl BucketPrefix {
         self.put(&call_key(), call_of(epoch, node).into()).await
     }
 
-    /// Whether the call that `node` has left is still there.
+    /// Whether the call object that `node` has written is still there.
     ///
     /// # Errors
     /// The request failed.
@@ -214,7 +218,7 @@ impl BucketPrefix {
         Ok(self.read(&call_key(), 0..prefix.len() as u64).await?.is_some_and(|found| found == prefix.as_bytes()))
     }
 
-    /// Deletes the call.
+    /// Deletes the call object.
     ///
     /// # Errors
     /// A request failed.
@@ -238,7 +242,8 @@ impl BucketPrefix {
         if is_stored && is_listed { Ok(()) } else { Err(ColdError::NotStored { key: self.path(&key) }) }
     }
 
-    /// Puts an object beside the marker. Without that check, a put would make the folder of an unmounted disk anew.
+    /// Checks the marker, and puts an object. Without that check, a put would recreate the directory of an unmounted
+    /// disk.
     pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
         self.check_marker().await?;
         self.put_unmarked(key, bytes).await
@@ -268,7 +273,7 @@ impl BucketPrefix {
         unless_absent(self.store.delete(&self.path(key)).await)
     }
 
-    /// The lengths of the objects in a subfolder, by their parsed names.
+    /// The lengths of the objects under a sub-prefix, by their parsed names.
     pub(crate) async fn list<N: Ord + Send>(
         &self,
         bucket_prefix: &str,
@@ -282,23 +287,23 @@ fn call_key() -> String {
     format!("{PROBES}/{CALL}")
 }
 
-/// The call of a takeover is only the line break, so every epoch deletes it.
+/// The call object of a takeover contains only a line break, and names no epoch, so every epoch deletes it.
 fn call_prefix(epoch: Epoch) -> String {
     format!("{:08x} ", epoch.0)
 }
 
-/// A call names its node, so that another node's new call doesn't hide that this one was deleted.
+/// A call object names its node, so that a new call from another node can't hide that this one was deleted.
 fn call_of(epoch: Epoch, node: NodeId) -> String {
     format!("{}{}\n", call_prefix(epoch), node.0)
 }
 
-/// The key of a pack in its folder.
+/// The key of a pack within the cluster's prefix.
 #[must_use]
 pub fn pack_key(pack: &PackRecord) -> String {
     object_of(pack).pack_key()
 }
 
-/// The id of a checkpoint among the backups of its folder.
+/// The id of a checkpoint among the backups in its prefix.
 #[must_use]
 pub fn checkpoint_id(checkpoint: &Checkpoint) -> String {
     manifest::id(checkpoint.time, checkpoint.epoch.0)
@@ -329,7 +334,7 @@ pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), Cold
 
 pub(crate) const PROBES: &str = "probes";
 
-/// The probe that a takeover or an adoption leaves for the members.
+/// The name of the *call object*: a probe that a takeover or an adoption writes, and that running members delete.
 pub(crate) const CALL: &str = "call";
 
 const MARKER: &str = "A blockraft cluster keeps its blocks in this folder. Other copies of the blocks may not exist.\n";

@@ -6,7 +6,8 @@ use blockraft_blocks::Block;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// A bounded queue for one taker. Reads never wait for the disk: a block that finds no place returns at a later read.
+/// A bounded queue with a single consumer. Reads never wait for the disk: if the queue is full, the block is dropped,
+/// and offered again at a later read.
 #[derive(Debug, Default)]
 pub(crate) struct PromotionQueue {
     /// The blocks, and their bytes.
@@ -25,7 +26,7 @@ impl PromotionQueue {
         }
     }
 
-    /// Waits for the oldest blocks. They keep their places until they are [removed](Self::remove).
+    /// Waits for the oldest blocks. They stay in the queue until they are [removed](Self::remove).
     pub(crate) async fn first(&self, count: usize) -> Vec<Block> {
         while self.queue.lock().0.is_empty() {
             self.added.notified().await;

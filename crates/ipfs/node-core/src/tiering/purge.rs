@@ -1,6 +1,8 @@
-//! The leader ends a purge: no object of the bucket holds a block that was deleted before the request.
+//! The leader completes a purge, after which no object in the bucket holds a block that was deleted before the purge
+//! was requested.
 //!
-//! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
+//! Pack compaction repacks and removes the affected packs. This task replaces the checkpoints and restore points that
+//! still hold those packs.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::tiering::{ColdChange, CommandPosition, PackState};
@@ -17,7 +19,7 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
     if tier.purge_wanted <= tier.purged {
         return Ok(IDLE);
     }
-    // The last change of a pack that has to go.
+    // Find the latest change to any pack that the purge has to remove.
     let mut after = CommandPosition::ZERO;
     let mut changed = None;
     while after < tier.purge_wanted {

@@ -105,7 +105,7 @@ async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result
         if uploads.try_next().await?.is_none() {
             return Ok(());
         }
-        // On a slow link, the end of the round is far away.
+        // Clear the failure now: on a slow link, the round may take much longer to end.
         if round.work.tiering_state.note(PACKING, None) {
             info!(chore = PACKING, "bucket_chore_works");
         }
@@ -127,7 +127,7 @@ async fn upload_one(
 /// Packs in memory at a time.
 const UPLOADS_MAX: usize = 2;
 
-/// After so many packs or blocks, a checkpoint may take its turn.
+/// A round ends after this many packs or blocks, so that a checkpoint can run.
 const ROUND_PACKS_MAX: usize = 16;
 
 const ROUND_BLOCKS_MAX: usize = 100_000;

@@ -32,12 +32,12 @@ pub trait PackSource: Send + Sync {
     async fn catch_up(&self) -> Result<(), ColdError>;
 }
 
-/// Whether a cache may answer.
+/// Whether a read may be served from a cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadAttempt {
-    /// The cache may answer.
+    /// The read may be served from the cache.
     First,
-    /// The first answer was wrong.
+    /// The first attempt returned wrong bytes, so the cache is bypassed.
     Again,
 }
 

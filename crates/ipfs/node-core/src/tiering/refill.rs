@@ -1,4 +1,4 @@
-//! A member without a bound fetches the packed blocks that it lacks, as after a join or a restore.
+//! A member without a limit on its local bytes fetches the packed blocks that it lacks, as after a join or a restore.
 //!
 //! A first walk through the packs counts, and a second walk fetches. The copies are the only lasting state.
 //!
@@ -72,7 +72,7 @@ impl LocalStoreRefiller {
 
     async fn count(&mut self, round: &TaskRound<'_>) -> Result<(), ColdError> {
         if self.counted.is_none() {
-            // A snapshot brings no packed block.
+            // A snapshot includes no payloads of packed blocks.
             round.member.catch_up().await?;
         }
         let snapshots = round.host.rows().installed_snapshots();
@@ -93,7 +93,7 @@ impl LocalStoreRefiller {
         *round.work.tiering_state.lacking_bytes.lock() = Some(all);
         round.work.tiering_state.counted_snapshots.store(snapshots, Ordering::SeqCst);
         let now = round.host.now();
-        // The upper bound is for a clock that jumps.
+        // The upper limit guards against a clock jump.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);
         let after = if self.wanted == 0 { CommandPosition::ZERO } else { self.after };
         *self = Self { counted: Some((now, rest)), wanted, after, adopted: round.tier.adopted.len() };
@@ -122,7 +122,7 @@ async fn lacking(round: &TaskRound<'_>, id: CommandPosition) -> Result<u64, Cold
     }
 }
 
-/// What stays free for puts: twice the store's default reserve.
+/// The disk space that is left free for puts: twice the store's default reserve.
 const SPARE_BYTES: u64 = 1 << 30;
 
 const RECOUNT_BEATS: u32 = 600;

@@ -1,4 +1,4 @@
-//! Each member tries the bucket, and tells the others through the log how it fares.
+//! Each member probes the bucket, and reports the result to the others through the log.
 
 use core::time::Duration;
 
@@ -15,9 +15,9 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct StatusReporter {
-    /// The question for which every kind of request has worked.
+    /// The command (`BucketTier::since`) for which a probe with every kind of request has succeeded.
     proved: Option<CommandPosition>,
-    /// When the bucket was last tried, and the failure then.
+    /// When the bucket was last probed, and the failure of that probe.
     tried: Option<(Duration, Option<String>)>,
     reported_at: Option<Duration>,
 }
@@ -56,11 +56,11 @@ impl StatusReporter {
         Ok(if tier.phase == TierPhase::Attached { IDLE } else { 1 })
     }
 
-    /// Checks the copy once for each question.
+    /// Checks the copied prefix once for each command that asks for reports, and reports the result.
     async fn report_copy(&mut self, round: &TaskRound<'_>, moved: &BucketTier) -> Result<PauseBeats, ColdError> {
         let node = round.member.node();
         if round.tier.report_of(node).is_some() {
-            // A takeover of the old folder still gets its answer.
+            // Keep probing the old prefix, so that a takeover of it still gets a response.
             self.try_bucket(round, false).await;
             return Ok(1);
         }
@@ -70,7 +70,7 @@ impl StatusReporter {
         round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble: problem })).await.map(|_| 1)
     }
 
-    /// The failure of the last try.
+    /// Probes the bucket if that is due, and returns the failure of the last probe.
     async fn try_bucket(&mut self, round: &TaskRound<'_>, is_asked: bool) -> Option<String> {
         let (tried_at, failure) = self.tried.clone().unzip();
         let has_failed = failure.clone().flatten().is_some();
@@ -119,7 +119,7 @@ pub(crate) async fn end_detachment(round: &TaskRound<'_>) -> Result<PauseBeats, 
     Ok(1)
 }
 
-/// Messages begin with the object and end with the cure, so the middle goes.
+/// Shortens a message by cutting out its middle, because messages begin with the object and end with the advice.
 fn shortened(text: String) -> Label {
     Label::new(text.as_str()).unwrap_or_else(|_| {
         let head = text.get(..text.floor_char_boundary(LABEL_BYTES_MAX / 3)).unwrap_or_default();
@@ -132,11 +132,11 @@ const REPLACED: &str = "this cluster was replaced, and refuses writes. A new che
 
 const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `bucket attach` cancels it";
 
-/// The beats between two looks at the marker: half a minute by default.
+/// The beats between two checks of the marker: half a minute by default.
 const CHECK_BEATS: u32 = 300;
 
-/// The beats between two tries of a bucket that fails.
+/// The beats between two probes of a failing bucket.
 const RETRY_BEATS: u32 = 20;
 
-/// The beats until another text of the same trouble is worth an entry.
+/// The minimum number of beats before a report is committed again only because its failure text has changed.
 const REWORD_BEATS: u32 = 600;

@@ -1,4 +1,4 @@
-//! The time by which restore points expire.
+//! The clock that decides when restore points expire.
 //!
 //! A forward clock jump shortens the retention of earlier points by at most a minute, because the leader waits a full
 //! retention period before it trusts the jump. Idle time before an election looks like a jump, so points may be kept
@@ -7,24 +7,26 @@
 //! Timestamps never decrease, and future-dated points don't expire until real time catches up, although a purge can
 //! remove them. `bucket status` reports a timestamp that is more than five minutes ahead.
 
-/// Follows a leap of the clock only after the restore period, when all points from before the leap are surely old.
+/// Accepts a forward jump of the clock only after the restore period, when all points from before the jump are
+/// certainly old.
 #[derive(Debug)]
 pub(crate) struct RetentionClock {
     /// The last reading, in seconds since 1970.
     read: u64,
-    /// The time without the leaps that are still in doubt.
+    /// The time without the jumps that haven't been accepted yet.
     believed: u64,
-    /// The seconds since the first of those leaps.
+    /// The seconds since the first of those jumps.
     doubted_for: u64,
 }
 
 impl RetentionClock {
-    /// A new leader can't tell an idle time since the `newest` point from a leap.
+    /// Starts at the time of the `newest` point, because a new leader can't tell idle time since then from a clock
+    /// jump.
     pub(crate) const fn new(newest: u64) -> Self {
         Self { read: newest, believed: newest, doubted_for: 0 }
     }
 
-    /// Takes a reading, and returns a time that is no later.
+    /// Takes the clock reading `now`, and returns the trusted time, which is never later than `now`.
     pub(crate) fn advance(&mut self, now: u64, period: u64) -> u64 {
         let step = now.saturating_sub(self.read).min(STEP_SECONDS_MAX);
         self.believed = self.believed.saturating_add(step);
@@ -38,7 +40,7 @@ impl RetentionClock {
     }
 }
 
-/// A longer time between two readings is a leap.
+/// A longer time between two readings counts as a clock jump.
 const STEP_SECONDS_MAX: u64 = 60;
 
 #[cfg(test)]

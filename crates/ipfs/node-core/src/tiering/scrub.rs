@@ -18,10 +18,10 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 pub(crate) struct Scrubber {
     /// The position of the walk that fills `due`; zero between walks.
     after: CommandPosition,
-    /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new leader
-    /// goes on in the same order.
+    /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new
+    /// leader continues in the same order.
     due: BTreeSet<(u64, CommandPosition)>,
-    /// The oldest check that the walk has met.
+    /// The time of the oldest check that the walk has found.
     oldest: Option<u64>,
 }
 

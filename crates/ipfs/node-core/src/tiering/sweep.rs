@@ -30,16 +30,17 @@ use crate::tiering::upload::PackBuffer;
 #[derive(Debug, Default)]
 pub(crate) struct BucketSweeper {
     swept_at: Option<Duration>,
-    /// The adopted epochs at that time, and whether the present epoch had a checkpoint.
+    /// The number of adopted epochs at the last sweep, and whether the current epoch had a checkpoint then.
     saw: (usize, bool),
 }
 
 /// Why the bucket is swept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SweepReason {
-    /// No object is removed while a pack needs healing: an operator may find the last copy of a block there.
+    /// A periodic sweep. No object is removed while a pack needs healing: an operator may find the last copy of a block
+    /// there.
     Time,
-    /// Orphans don't wait for the removal delay.
+    /// A sweep for a purge. Orphans don't wait for the removal delay.
     Purge,
 }
 
@@ -150,7 +151,7 @@ async fn remove_orphans(
     let delay = if cause == SweepReason::Purge { Duration::ZERO } else { round.policy.removal_delay };
     let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
     let mut refusals = DeferredErrors::default();
-    // Manifests go first, and one that stays keeps the rest.
+    // Delete manifests first. If one can't be deleted, the remaining objects are kept too.
     for key in orphans.iter().rev() {
         let delete = guard.delete(key);
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
@@ -201,7 +202,7 @@ async fn check_chosen_copies(
     Ok(())
 }
 
-/// A listing may be older than the pack.
+/// Asks the bucket whether a pack is really missing, since the listing may be older than the pack.
 async fn confirm_missing(round: &TaskRound<'_>, prefix: &BucketPrefix, pack: &PackRecord) -> Result<(), ColdError> {
     if !prefix.has(pack).await? {
         warn!(key = prefix.path(&pack_key(pack)), "pack_missing");
@@ -225,8 +226,8 @@ fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
     tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
 }
 
-/// Packs blocks anew from packs in which they have no place: the blocks of damaged packs, and queued blocks, whose copies a
-/// full follower may have dropped before its forced recovery.
+/// Repacks blocks out of packs in which the catalog doesn't locate them: the blocks of damaged packs, and queued
+/// blocks, whose copies a full follower may have dropped before its forced recovery.
 async fn rescue(
     round: &TaskRound<'_>,
     prefix: &BucketPrefix,
@@ -264,8 +265,8 @@ async fn rescue(
     Ok(())
 }
 
-/// Six hours by default.
+/// The time between two sweeps: six hours by default.
 const SWEEP_BEATS: u32 = 216_000;
 
-/// Ten minutes by default.
+/// The time between two sweeps while a pack is damaged: ten minutes by default.
 const DAMAGED_BEATS: u32 = 6_000;

@@ -1,4 +1,5 @@
-//! A new cluster takes the folder of another one: it calls that cluster, and then removes its marker.
+//! A new cluster takes over the prefix of another one: it checks that the other cluster isn't running, and then removes
+//! that cluster's marker.
 //!
 //! The restore first writes a probe object and waits 45 seconds. A running member of the original deletes the probe,
 //! and the restore aborts. Otherwise the restore writes its marker to `holders/`, deletes all other markers, and
@@ -31,22 +32,23 @@ use crate::packs::manifest;
 use crate::tiering::error::ColdError;
 use crate::tiering::prefix::{BucketPrefix, CALL, PROBES, epoch_of, origin_of};
 
-/// How long a takeover waits for a sign of the original.
+/// How long a takeover waits for a sign that the original cluster is still running.
 #[derive(Clone, Copy, Debug)]
 pub struct TakeoverWait {
-    /// The time for each call. Members look for a call every 300 [beats](crate::tiering::ColdPolicy::beat).
+    /// How long to wait after writing each call object. Members look for one every 300
+    /// [beats](crate::tiering::ColdPolicy::beat).
     pub time: Duration,
     /// Waits.
     pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
 }
 
 impl BucketPrefix {
-    /// Makes this folder's marker the only one, so that no other cluster writes or deletes here. From then on, the
-    /// folder keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
+    /// Makes this prefix's marker the only one, so that no other cluster writes or deletes here. From then on, the
+    /// prefix keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
     ///
     /// # Errors
-    /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
-    /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
+    /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the prefix.
+    /// [`ColdError::Outdated`] if the prefix lacks the manifest of `id`.
     pub async fn take_over(
         &self,
         id: &str,
@@ -63,7 +65,8 @@ impl BucketPrefix {
         for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
             self.delete_signal(&marker).await?;
         }
-        // A manifest goes before its packs. So no DELETE that is still under way takes a block's last copy.
+        // A manifest is deleted before its packs. So if the manifest exists, no DELETE in flight can remove the last
+        // copy of a block.
         self.check_manifest(id).await?;
         self.check_marker().await?;
         self.note_fork(id, epoch).await?;
@@ -123,7 +126,7 @@ impl BucketPrefix {
         self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)
     }
 
-    /// The change that begins `epoch` after all epochs and times in the folder.
+    /// The change that begins `epoch` after all epochs and times in the prefix.
     async fn succession(&self, epoch: Epoch) -> Result<ColdChange, ColdError> {
         let of_pack = |name: &str| {
             let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
@@ -143,7 +146,7 @@ impl BucketPrefix {
         })
     }
 
-    /// Leaves a call, and tells whether a member deletes it in time.
+    /// Writes a call object, and returns whether a member deletes it in time.
     async fn has_response(&self, TakeoverWait { time, sleep }: TakeoverWait) -> Result<bool, ColdError> {
         if time.is_zero() {
             return Ok(false);
@@ -178,12 +181,12 @@ fn time_of(id: &str) -> u64 {
     bits.fold(0, |time, bit| if manifest::id(time | bit, 0).as_str() <= id { time | bit } else { time })
 }
 
-/// Seconds up to a year with four digits.
+/// Enough bits for the seconds up to a year with four digits.
 const TIME_BITS: u32 = 37;
 
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
 
-/// No log is so long. The random name of a backup's pack seldom passes for a smaller position.
+/// No log gets this long. The random name of a backup's pack rarely looks like a smaller log position.
 const ENTRIES_MAX: u64 = 1 << 40;
 
 const EPOCHS_MAX: usize = 1_024;

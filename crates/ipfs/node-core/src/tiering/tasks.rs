@@ -1,4 +1,4 @@
-//! The chores of a member, each repeated in rounds.
+//! A member's background tasks for tiered storage, each of which runs in rounds.
 
 use core::fmt;
 use core::pin::pin;
@@ -30,14 +30,14 @@ use crate::tiering::tiering_state::TieringState;
 use crate::tiering::upload::PackUploader;
 use crate::tiering::{checkpoint, purge};
 
-/// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
+/// The work of one member on the cluster's bucket. Without a bucket, the tasks only poll the catalog.
 pub struct TieringTasks(TieringContext);
 
-/// One round of a chore with the state `S`.
+/// One round of a task with the state `S`.
 type TaskStep<S> = for<'a> fn(&'a mut S, &'a TaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, ColdError>>;
 
 impl TieringTasks {
-    /// The chores of `member`.
+    /// Creates the tasks of `member`.
     #[must_use]
     pub fn new(member: Arc<dyn TieringMember>, tiering_state: Arc<TieringState>) -> Self {
         let uploader = PackUploader::default();
@@ -54,11 +54,11 @@ impl TieringTasks {
         })
     }
 
-    /// The chores of every member. Never ends.
+    /// Runs the tasks that every member needs. Never returns.
     pub async fn serve(&self) {
         let in_use = &[TierPhase::Probing, TierPhase::Attached, TierPhase::Detaching];
         let reports = self.repeat("reporting", in_use, |state: &mut StatusReporter, round| state.round(round).boxed());
-        // One chore, so that no eviction is under way while the blocks come back.
+        // These share one task, so that no eviction runs while blocks are being fetched back.
         let copies = self.repeat(
             "keeping copies",
             &[TierPhase::Attached, TierPhase::Detaching],
@@ -67,7 +67,7 @@ impl TieringTasks {
                 .phase
             {
                 TierPhase::Detaching => fetcher.round(round).boxed(),
-                // The successor may delete the packs.
+                // This cluster was replaced, and its successor may delete the packs.
                 _ if round.work.tiering_state.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
                 _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
                 _ => {
@@ -98,7 +98,8 @@ impl TieringTasks {
             .await;
     }
 
-    /// Tells the member what the cluster has recorded, however long its own checks take or fail.
+    /// Keeps the member's copy of the cluster's replacement record up to date, even while its own checks of the bucket
+    /// are slow or fail.
     async fn follow_replacement(&self) {
         let member = &self.0.member;
         let known = &self.0.tiering_state.ownership;
@@ -112,13 +113,14 @@ impl TieringTasks {
         }
     }
 
-    /// After a crash or an absence, the catalog may lack the record, or name a bucket that the cluster has left. So the
-    /// member catches up first, and only then does the bucket's time to respond begin.
+    /// After a crash or downtime, the catalog may lack the record, or name a bucket that the cluster has left. So the
+    /// member catches up first, and only then starts the timeout for the bucket's response.
     async fn catch_up_and_check(&self) -> Result<(), ColdError> {
         let member = &self.0.member;
         member.catch_up().await?;
         let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
-        // A check that has found an unknown state waits for a leader, which must not pass for a silent bucket.
+        // A check that has found an unknown state waits for a leader, and that wait must not be mistaken for an
+        // unresponsive bucket.
         let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
         let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
         match result {
@@ -128,7 +130,7 @@ impl TieringTasks {
         }
     }
 
-    /// The chores of the leader. Never ends.
+    /// Runs the leader's tasks. Never returns.
     pub async fn lead(&self) {
         let member = &self.0.member;
         let attached = &[TierPhase::Attached];
@@ -202,14 +204,14 @@ impl Drop for InformOnDrop<'_> {
     }
 }
 
-/// The failure of a chore, which ends with the chore.
+/// The recorded failure of a task, which is cleared when the task ends.
 struct TaskFailure<'a>(&'a TieringState, &'static str);
 
 impl TaskFailure<'_> {
     fn note(&self, error: Option<&ColdError>) {
         let Self(tiering_state, task) = *self;
         match error {
-            // Elections and other changes of the cluster are no trouble of the bucket.
+            // Elections and other changes in the cluster aren't failures of the bucket.
             Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
             Some(error) if !tiering_state.note(task, Some(error.to_string())) => {
                 warn!(chore = task, %error, "bucket_chore_failed");
@@ -226,5 +228,5 @@ impl Drop for TaskFailure<'_> {
     }
 }
 
-/// A failing chore is tried every 64 beats in the end.
+/// The backoff of a failing task doubles up to 64 beats.
 const BACKOFF_DOUBLINGS: u32 = 6;

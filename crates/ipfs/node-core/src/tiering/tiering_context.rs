@@ -1,4 +1,4 @@
-//! What the chores of one member share.
+//! The state that the tiering tasks of one member share.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -23,25 +23,25 @@ pub(crate) struct TieringContext {
     /// Held during a check of the prefix, so that concurrent tasks share its result.
     pub(crate) check_lock: tokio::sync::Mutex<()>,
     pub(crate) orphans: Mutex<OrphanTracker>,
-    /// The [question](BucketTier::since) for which this member has fetched all blocks back.
+    /// The [detach command](BucketTier::since) for which this member has fetched all blocks back.
     pub(crate) fetched_back: Mutex<Option<CommandPosition>>,
 }
 
-/// One round of a chore, with the state at its beginning.
+/// One round of a task, with the state at the start of the round.
 pub(crate) struct TaskRound<'a> {
     pub(crate) work: &'a TieringContext,
     pub(crate) member: &'a dyn TieringMember,
     pub(crate) host: &'a dyn TieringHost,
     pub(crate) tier: BucketTier,
-    /// The state of `tier`. All later looks at the catalog see this state or a later one.
+    /// The catalog position at which `tier` was read. All later catalog reads see this state or a later one.
     pub(crate) seen: CommandPosition,
     pub(crate) policy: ColdPolicy,
 }
 
-/// The beats until the next round of a chore.
+/// The beats until the next round of a task.
 pub(crate) type PauseBeats = u32;
 
-/// The pause of a chore that looks at the catalog now and then.
+/// The pause of a task that only polls the catalog.
 pub(crate) const IDLE: PauseBeats = 10;
 
 impl TieringContext {
@@ -68,13 +68,13 @@ impl TaskRound<'_> {
         self.host.prefix(&self.tier).await
     }
 
-    /// Fails while the catalog proves no object to be unneeded.
+    /// Fails while the catalog can't be trusted to prove that an object is unneeded.
     pub(crate) fn trust_catalog(&self) -> Result<(), ColdError> {
         let cause = "the members' catalogs differ or have wrong counts: see `blockraft status`";
         if self.host.rows().is_suspect()? { Err(ColdError::Local(cause.to_owned())) } else { Ok(()) }
     }
 
-    /// The record of the bucket as it is now, and its state.
+    /// The current record of the bucket, and the catalog position at which it was read.
     pub(crate) fn tier_now(&self) -> Result<(BucketTier, CommandPosition), ColdError> {
         let found = self.host.rows().tier()?;
         let tier = found.value.filter(|tier| tier.id == self.tier.id && tier.phase == self.tier.phase);

@@ -1,4 +1,4 @@
-//! What a member's reads, writes and chores tell each other.
+//! The state that a member's reads, writes and tiering tasks share.
 
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
@@ -22,7 +22,7 @@ pub struct TieringState {
     /// The bytes of the last measurement, and all bytes stored since that measurement began.
     local_bytes: AtomicU64,
     evicted_bytes: AtomicU64,
-    /// When a pack last made room, in milliseconds since 1970.
+    /// When a pack last freed space, in milliseconds since 1970.
     moved_at: AtomicU64,
     has_failed: AtomicBool,
     pub(crate) lacking_bytes: Mutex<Option<u64>>,
@@ -58,7 +58,8 @@ impl TieringState {
         self.local_bytes.fetch_add(disk_bytes_for(length), Ordering::Relaxed);
     }
 
-    /// About the room that the local copies take. Only a member with a bound measures them.
+    /// The approximate disk space that the local copies take. Only a member with a limit on its local bytes measures
+    /// them.
     #[must_use]
     pub fn local_bytes(&self) -> u64 {
         self.local_bytes.load(Ordering::Relaxed)
@@ -70,7 +71,8 @@ impl TieringState {
         self.evicted_bytes.load(Ordering::Relaxed)
     }
 
-    /// The bytes of the packed blocks without a local copy, at the last count. Only a member without a bound counts them.
+    /// The bytes of the packed blocks without a local copy, at the last count. Only a member without a limit on its
+    /// local bytes counts them.
     #[must_use]
     pub fn lacking_bytes(&self) -> Option<u64> {
         *self.lacking_bytes.lock()
@@ -90,13 +92,13 @@ impl TieringState {
         *self.oldest_check.lock()
     }
 
-    /// Whether the local room is nearly used up.
+    /// Whether the local capacity is nearly used up.
     #[must_use]
     pub fn is_crowded(&self, policy: &ColdPolicy) -> bool {
         policy.is_crowded_by(self.local_bytes())
     }
 
-    /// Whether a put should wait a moment: the local room is nearly used up, and packs keep making room.
+    /// Whether a put should wait a moment: the local capacity is nearly used up, and packs keep freeing space.
     #[must_use]
     pub fn is_tight(&self, policy: &ColdPolicy, now: Duration) -> bool {
         let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
@@ -111,7 +113,7 @@ impl TieringState {
         }
     }
 
-    /// Notes that a read or a try of the bucket failed.
+    /// Notes that a read or a probe of the bucket failed.
     pub fn failed(&self) {
         self.has_failed.store(true, Ordering::Relaxed);
     }
@@ -142,7 +144,7 @@ impl TieringState {
         (!self.ownership.is_informed()).then(|| Box::pin(self.ownership.informed()))
     }
 
-    /// Brings [`replaced_in`](Self::replaced_in) up to date with the catalog. The chores do so every ten beats.
+    /// Brings [`replaced_in`](Self::replaced_in) up to date with the catalog. The tasks do so every ten beats.
     ///
     /// # Errors
     /// The catalog can't be read.
@@ -150,7 +152,7 @@ impl TieringState {
         self.ownership.read_record(rows)
     }
 
-    /// The failure of a chore that hasn't succeeded since.
+    /// The failure of a task that hasn't succeeded since.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.failures.lock().first_key_value().map(|(task, failure)| format!("{task}: {failure}"))
@@ -174,7 +176,7 @@ impl TieringState {
         core::mem::take(&mut self.suspects.lock())
     }
 
-    /// Sets or clears the failure of a chore. Tells whether the chore had one.
+    /// Sets or clears the failure of a task. Returns whether the task had one.
     pub(crate) fn note(&self, task: &'static str, failure: Option<String>) -> bool {
         let mut failures = self.failures.lock();
         match failure {
@@ -184,8 +186,8 @@ impl TieringState {
     }
 }
 
-/// For so many beats after the last pack or eviction, more room is expected.
+/// For this many beats after the last pack or eviction, more space is expected to become free.
 const MOVING_BEATS: u32 = 50;
 
-/// Later reads, the sweep and the scrub find further packs.
+/// The maximum number of suspect packs that are remembered. Later reads, the sweep and the scrub find any others.
 const SUSPECTS_MAX: usize = 256;

@@ -50,7 +50,7 @@ impl PackUploader {
         amount.blocks > 0 && (full <= amount.bytes || full < next.into() || amount.blocks >= BLOCKS_MAX as u64)
     }
 
-    /// Stores visible blocks as one pack, and gives them their places. Close packs as [`is_full`](Self::is_full) says.
+    /// Stores visible blocks as one pack, and records their locations. Close packs as [`is_full`](Self::is_full) says.
     ///
     /// # Errors
     /// See [`ColdError`].
@@ -82,14 +82,14 @@ impl PackUploader {
         Ok(Some(ReservedPack { pack, bytes, index, _in_flight }))
     }
 
-    /// Whether this process is at work on an open pack.
+    /// Whether this process is uploading the given open pack.
     pub(crate) fn is_uploading(&self, pack: &PackRecord) -> bool {
         self.nonces.lock().contains(&pack.nonce)
     }
 }
 
 impl PackBuffer {
-    /// Room for blocks with these lengths.
+    /// Creates a buffer with capacity for blocks of these lengths.
     pub(crate) fn new(lengths: impl Iterator<Item = u32>) -> Self {
         let capacity = lengths.map(|length| length as usize + HEAD_BYTES_MAX).sum::<usize>() + 2 * HEAD_BYTES_MAX;
         Self { pack: None, capacity, written: BlockTotals::default(), names: BTreeSet::new() }
@@ -108,7 +108,7 @@ impl PackBuffer {
 }
 
 impl ReservedPack {
-    /// Uploads the pack, reads it back, and records the places of its blocks. Returns the id of the pack.
+    /// Uploads the pack, reads it back, and records the locations of its blocks. Returns the id of the pack.
     pub(crate) async fn upload(
         self,
         host: &dyn TieringHost,
@@ -118,7 +118,7 @@ impl ReservedPack {
         let Self { pack, bytes, index, _in_flight } = self;
         let object = object_of(&pack);
         let digest = |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes);
-        // With a digest, the pack and the read pack needn't be in memory together.
+        // Comparing digests means that the uploaded bytes and the bytes read back needn't be in memory together.
         let written = host.aside(digest(bytes.clone())).await?;
         prefix.put(&object.pack_key(), bytes).await?;
         prefix.put(&object.index_key(), index.encode()).await?;

@@ -1,4 +1,4 @@
-//! Reads this member's catalog as of the entry of a round, on a thread of its own.
+//! Reads this member's catalog on a dedicated thread, as of the log entry that began an audit round.
 
 use core::error::Error;
 use std::sync::{Arc, OnceLock, Weak, mpsc};
@@ -15,14 +15,14 @@ use crate::audit::records::AuditRecords;
 use crate::runtime;
 use crate::work_tracker::WorkToken;
 
-/// The latest reading. A thread ends as soon as the place for its finding is gone.
+/// The latest audit read. A reading thread exits as soon as the slot for its finding is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct AuditReadState {
     latest: Mutex<Option<(LogIndex, Arc<OnceLock<AuditFinding>>)>>,
     pub(super) ended: Arc<Notify>,
 }
 
-/// Begins readings, and cancels the latest when dropped.
+/// Starts audit reads, and cancels the latest one when dropped.
 pub(super) struct AuditReadStarter {
     pub(super) readings: Arc<AuditReadState>,
     pub(super) rows: CatalogReader<Arc<dyn Table>>,
@@ -44,7 +44,8 @@ impl AuditReadState {
 }
 
 impl AuditReadStarter {
-    /// Called by the apply, which waits only until the thread has its view: a view can't move between threads.
+    /// Called while the entry is applied. Waits only until the new thread has opened its catalog view, because a view
+    /// can't move between threads.
     pub(super) fn begin(&self) {
         let Some(round) = AuditRecords::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
         let finding = Arc::new(OnceLock::new());

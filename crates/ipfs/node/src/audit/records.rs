@@ -1,4 +1,4 @@
-//! The references of a comparison, and the verdict that follows from them.
+//! The references that record a catalog audit, and the verdict that is derived from them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use blockraft_types::{LogIndex, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// All references of comparisons at one moment.
+/// A snapshot of all audit references.
 pub(crate) struct AuditRecords(BTreeMap<String, Reference>);
 
 #[derive(Clone, Copy)]
@@ -64,7 +64,8 @@ impl AuditRecords {
         audit
     }
 
-    /// The change that puts the verdict in force. The index keeps a late change from ending a later alarm.
+    /// The reference change that puts the verdict in force. The log index keeps a delayed change from clearing a later
+    /// alarm.
     pub(super) fn verdict(&self, audit: &CatalogAudit) -> ReferenceChange {
         self.change(AUDIT_ALARM, audit.alarm.as_ref().map(|alarm| (audit.index, alarm)))
     }
@@ -105,7 +106,7 @@ impl AuditRecords {
     }
 }
 
-/// The fault that the findings prove. A passed recount outweighs a majority.
+/// The catalog problem that the findings prove, if any. A passed recount takes precedence over a majority.
 pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogAlarm> {
     let read = members.iter().filter_map(|(node, finding)| match finding {
         AuditFinding::Read { digest, faults } => Some((*node, *digest, faults.unwrap_or(0))),
@@ -116,7 +117,7 @@ pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogA
         *votes.entry(digest).or_insert(0) += 1;
     }
     if votes.is_empty() {
-        // Among wrong counts, the majority still tells which members differ.
+        // Even if counts are wrong, the majority digest still shows which members differ.
         read.clone().for_each(|(_, digest, _)| *votes.entry(digest).or_insert(0) += 1);
         if votes.len() <= 1 {
             return (votes.len() == 1).then_some(CatalogAlarm::Miscounted);
@@ -133,5 +134,5 @@ fn report_name(node: NodeId) -> String {
     format!("{AUDIT_REFERENCES}{}", node.0)
 }
 
-/// So many ids of any size fit into the record of a reference.
+/// The number of node ids, of any size, that fit in a reference's record.
 const NAMED_MAX: usize = 10;

@@ -1,4 +1,5 @@
-//! The task of comparisons: every member reports, and the leader judges and begins the periodic rounds.
+//! The catalog audit task: every member reports its finding, and the leader evaluates the reports and begins the
+//! periodic rounds.
 //!
 //! The leader compares digests once per scrub period. It repeats an incomplete comparison within a day, and one that found
 //! a problem within an hour. After startup, a node first waits one period, but at least a minute and at most an hour. Each
@@ -47,7 +48,7 @@ pub(crate) fn audit(shared: &Arc<NodeState>, work_token: WorkToken) -> impl Futu
 
 struct Auditor {
     started: Instant,
-    /// The underflows that were traced.
+    /// The number of count underflows that have been logged.
     underflows: u64,
     wants_recount: bool,
     /// When this leader last tried to transfer its leadership.
@@ -55,7 +56,7 @@ struct Auditor {
 }
 
 impl Auditor {
-    /// Does what is due, and returns the time until the next look.
+    /// Performs the audit work that is due, and returns the time until the next check.
     async fn look(&mut self, node: &Node) -> Result<Duration, Box<dyn Error + Send + Sync>> {
         let shared = &node.shared;
         let own = node.shared.identity.node;
@@ -68,7 +69,7 @@ impl Auditor {
         let members = node.audited_members();
         let audit = records.audit(&members);
         if audit.members.contains(&(own, AuditFinding::Awaited))
-            // The table shows the entry a moment before the reading begins.
+            // The entry is visible in the table shortly before the audit read begins.
             && audit.index <= shared.rows.state().position.index
             && let Some(finding) = shared.readings.finding(audit.index)
         {
@@ -124,7 +125,7 @@ pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, upti
     let rest = match (&audit.alarm, audit.uncompared()) {
         // A new round would cancel the reading of a slow member.
         _ if is_awaited(audit) => period.clamp(HOUR, DAY),
-        // The recount may show that the majority is wrong, before somebody rebuilds the sound member.
+        // The recount may show that the majority is wrong. It should run before an operator rebuilds the intact member.
         (Some(_), 0) if lacks_recount => MINUTE,
         (Some(_), _) => period.min(HOUR),
         (None, 1..) => period.min(DAY),

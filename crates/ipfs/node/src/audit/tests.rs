@@ -53,7 +53,7 @@ async fn trio() -> (Vec<Node>, [MemoryTable; 3], [WriteBatch; 2]) {
     (nodes, tables, changes.map(|change| WriteBatch { changes: vec![change] }))
 }
 
-/// The alarm after a round in which all but `away` members have reported.
+/// The alarm after a round in which `away` members didn't report.
 async fn compare(node: &Node, scope: AuditScope, away: usize) -> Option<CatalogAlarm> {
     until(async || node.begin_catalog_audit(scope).await.is_ok()).await;
     until(async || node.catalog_audit().await.is_ok_and(|audit| audit.uncompared() == away && audit.is_in_force)).await;

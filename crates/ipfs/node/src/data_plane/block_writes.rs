@@ -1,6 +1,6 @@
-//! A node's writes to any block store, including the last ones at a stop.
+//! Writes to the node's block store, including the final writes at shutdown.
 //!
-//! For a store that keeps no checksums, vouched blocks are hashed first.
+//! If the store keeps no checksums, a `VouchedBlock` is hashed before it is written.
 
 use core::error::Error;
 use core::time::Duration;
@@ -42,7 +42,7 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 /// in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
     let error: Box<dyn Error> = match timeout(STOP_TIMEOUT, write_committed(store, &blocks)).await {
-        // `Closed`: a cancelled stop has made its own attempt.
+        // `Closed` means that an earlier, cancelled shutdown has already attempted the write.
         Ok(Ok(()) | Err(WriteError::Closed)) => return,
         Ok(Err(error)) => error.into(),
         Err(late) => late.into(),
@@ -82,7 +82,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// stop, so that the program reports a store that hangs as a failure.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Blocks in one write of a stopping node.
+/// The maximum number of blocks in one write at shutdown.
 const GROUP_BLOCKS_MAX: usize = 512;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Blocks from log entries, held back for a moment so that the block store writes many with one sync.
 //!
 //! No caller waits for the stored copy: reads are served from memory, and a restart finds the bytes in the log, which
-//! is kept until they are stored. So the put of a lone client costs every node little more than one sync, and not two.
-//! The delay ends early if a put or an entry needs the stored copy, or if the node stops.
+//! is kept until they are stored. So with a single client, a put costs each node little more than one sync instead of
+//! two. The delay ends early if a put or an entry needs the stored copy, or if the node stops.
 
 use core::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 pub(crate) struct DeferredStores {
     delay: Duration,
     waiting: Mutex<DeferredBlocks>,
-    /// Notified when the blocks have become worth a sync.
+    /// Notified when enough blocks are waiting to justify a sync.
     filled: Notify,
 }
 
@@ -27,7 +27,7 @@ struct DeferredBlocks {
 }
 
 impl DeferredStores {
-    /// To the data plane, the delay is part of the write. So the delay stays well below the `stall_time` of a store.
+    /// The data plane counts the delay as part of the write, so the delay stays well below the store's `stall_time`.
     pub(crate) fn new(stall_time: Duration) -> Self {
         Self { delay: DELAY_MAX.min(stall_time / 6), waiting: Mutex::default(), filled: Notify::new() }
     }
@@ -46,7 +46,7 @@ impl DeferredStores {
         is_first
     }
 
-    /// Waits until the blocks are worth a sync, for [`DELAY_MAX`] at most.
+    /// Waits until enough blocks are waiting to justify a sync, but no longer than [`DELAY_MAX`].
     pub(crate) async fn due(&self) {
         let filled = self.filled.notified();
         if !self.lock().is_full() {
@@ -60,7 +60,7 @@ impl DeferredStores {
     }
 
     fn lock(&self) -> MutexGuard<'_, DeferredBlocks> {
-        // No statement leaves the list half changed.
+        // A panic can't leave the list half updated.
         self.waiting.lock()
     }
 }
@@ -71,7 +71,8 @@ impl DeferredBlocks {
     }
 }
 
-/// How long blocks gather: less than the pause of a peer that fetches a waiting block and is told to ask again.
+/// The maximum time that blocks are held back. It is shorter than the retry delay of a peer that tries to fetch such a
+/// block.
 const DELAY_MAX: Duration = Duration::from_millis(150);
 
 /// With this many blocks or bytes, the write begins at once: a larger write would hold up the log's syncs.
@@ -116,7 +117,7 @@ mod tests {
             tokio::join!(biased; deferred.due(), async { assert!(!deferred.add(second)) });
             assert_eq!(begun.elapsed(), wait);
 
-            // The next blocks begin anew.
+            // Blocks that are added next start a new batch.
             deferred.take();
             assert!(deferred.add(many(1)));
             deferred.due().await;

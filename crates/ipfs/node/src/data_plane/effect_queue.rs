@@ -1,6 +1,6 @@
-//! The data plane's effects on their way from the consensus loop to the task that performs them.
+//! The queue of data plane effects, from the consensus loop to the task that performs them.
 //!
-//! Effects that can share a read, a write, a frame or a transfer wait in one list. The data plane bounds their number.
+//! Effects that can share a read, a write, a frame or a transfer wait in one list. The data plane limits their number.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -30,7 +30,7 @@ pub(crate) struct QueuedEffects {
     pub(crate) others: Vec<ExchangeEffect<VouchedBlock>>,
 }
 
-/// What goes to one peer at the same time.
+/// The messages and blocks that are sent to one peer together.
 #[derive(Debug, Default)]
 pub(crate) struct PeerBatch {
     pub(crate) messages: Vec<ExchangeMessage>,
@@ -110,7 +110,7 @@ impl EffectSender {
         result
     }
 
-    /// Puts off the wake-ups of [`send`](Self::send) until [`release`](Self::release).
+    /// Defers the wake-ups of [`send`](Self::send) until [`release`](Self::release).
     pub(crate) const fn hold(&mut self) {
         self.is_holding = true;
     }

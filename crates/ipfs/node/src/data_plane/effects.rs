@@ -1,7 +1,7 @@
-//! The hands of the data plane: performs what the exchange wants done, and reports back.
+//! Performs the data plane's I/O effects, and reports the results back.
 //!
-//! One task takes all waiting effects and starts them; the exchange bounds how many there are. Small blocks share
-//! their reads, writes and transfers.
+//! One task takes all waiting effects and starts them; the data plane limits their number. Small blocks share their
+//! reads, writes and transfers.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ use crate::waiters::{PayloadWaiters, RepairOutcome};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
 
-/// What performs the effects. Cheap to clone: every task gets a clone.
+/// Performs the data plane's effects. Cheap to clone: every task gets a clone.
 #[derive(Clone, Debug)]
 pub(crate) struct EffectExecutor {
     pub(crate) driver: NodeDriver,
@@ -54,19 +54,19 @@ pub(crate) struct EffectExecutor {
     pub(crate) waiting: Arc<PayloadWaiters>,
     pub(crate) applied_feed: Arc<AppliedFeed<VouchedBlock>>,
     pub(crate) exports: Arc<OpenExports>,
-    /// To whoever puts snapshots together. The data plane wants one thing at a time.
+    /// Jobs for the snapshot import task. The data plane requests one job at a time.
     pub(crate) imports: mpsc::UnboundedSender<SnapshotImportJob>,
     pub(crate) put_timer: Arc<PutTimer>,
     pub(crate) gauge: Arc<TieringState>,
-    /// Told of damaged copies, and of a snapshot that was installed without some of its blocks.
+    /// Notifies the scrub of damaged copies, and of a snapshot that was installed without some of its blocks.
     pub(crate) scrub: watch::Sender<ScrubState>,
-    /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
+    /// Fields are dropped in declaration order, so all storage handles are released before this token.
     #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
     pub(crate) work_token: WorkToken,
 }
 
 impl EffectExecutor {
-    /// Performs effects until the exchange is gone.
+    /// Performs effects until the data plane is dropped.
     pub(crate) async fn run(self, mut effects: EffectReceiver) {
         while let Some(QueuedEffects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
@@ -88,7 +88,7 @@ impl EffectExecutor {
     fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
         let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
         if !deferred.is_empty() && !self.inline.has_space() {
-            // Entries wait until these are stored.
+            // Log entries are waiting for these blocks to be stored.
             blocks.extend(self.deferred.take());
             blocks.append(&mut deferred);
         }
@@ -100,7 +100,7 @@ impl EffectExecutor {
         }
     }
 
-    /// Performs any effect by itself.
+    /// Performs one effect, without batching.
     fn perform(&self, effect: ExchangeEffect<VouchedBlock>) {
         match effect {
             ExchangeEffect::Store { payload, space, .. } => {
@@ -150,7 +150,7 @@ impl EffectExecutor {
                     self.scrub.send_modify(|state| state.is_search_due = true);
                 }
             }
-            // The gate keeps these for the driver.
+            // The gate passes these effects to the driver itself.
             ExchangeEffect::GateMoved
             | ExchangeEffect::ProposalReady { .. }
             | ExchangeEffect::ProposalRefused { .. }
@@ -162,22 +162,23 @@ impl EffectExecutor {
         drop(runtime::spawn(work(self.clone())));
     }
 
-    /// A method, since a closure that names fields takes those alone, and the token would be gone before the work is done.
+    /// A method, so that a closure captures all of `self`. A closure that names fields captures only those, and the
+    /// work token would be dropped before the work is done.
     fn check_rows(&self, ticket: CheckTicket, names: Vec<Multihash>) {
         self.applied_feed.check_rows(&self.rows, ticket, names);
     }
 
     fn import(&self, job: SnapshotImportJob) {
-        // Whoever puts snapshots together has ended only after it stopped the node.
+        // If the snapshot import task has exited, it has already stopped the node.
         let _ = self.imports.send(job);
     }
 
     fn tell(&self, inputs: impl Into<InputBatch>) {
-        // A driver that has stopped has no data plane to tell.
+        // If the driver has stopped, there is no data plane to notify.
         let _ = self.driver.gate(inputs.into());
     }
 
-    /// The end of a successful push can wait for the peer's receipt, which wakes the loop.
+    /// Reporting a successful push can wait until the peer's receipt wakes the consensus loop.
     fn tell_pushed(&self, outcome: PushOutcome, inputs: InputBatch) {
         let _ = self.driver.gate_quietly(inputs);
         if outcome != PushOutcome::Sent {
@@ -195,7 +196,8 @@ impl EffectExecutor {
         self.tell(ExchangeInput::Stored { name, result });
     }
 
-    /// Stores blocks with one write. If that fails, each is tried by itself: one that finds no room speaks for itself alone.
+    /// Stores blocks with one write. If that fails, each block is retried separately, so that one that doesn't fit
+    /// doesn't fail the others.
     async fn store_together(&self, blocks: Vec<VouchedBlock>) {
         if blocks.is_empty() {
             return;
@@ -237,7 +239,7 @@ impl EffectExecutor {
         self.tell(ExchangeInput::Statted { name, length });
     }
 
-    /// Looks blocks up with one call. If that fails, each is tried by itself.
+    /// Looks up blocks with one call. If that fails, each block is retried separately.
     async fn stat_together(&self, names: Vec<Multihash>) {
         if let Ok(lengths) = self.blocks.stat_many(&names).await {
             let found = names.into_iter().zip(lengths);
@@ -248,7 +250,7 @@ impl EffectExecutor {
         }
     }
 
-    /// Deletes blocks with one write. A failure counts for all of them, since any may be left.
+    /// Deletes blocks with one write. A failure is reported for all of them, since any of them may remain.
     async fn delete(&self, names: Vec<Multihash>) {
         let Some(&first) = names.first() else { return };
         let result = self.blocks.delete_many(&names).await.map(drop);
@@ -256,12 +258,12 @@ impl EffectExecutor {
         self.tell(InputBatch::each(names, move |name| ExchangeInput::Removed { name, result }));
     }
 
-    /// A full store is waited out. One that failed to write is given up and the node with it: a leader that can't keep
-    /// payloads would stand in the way of those who can.
+    /// Classifies a write error. If the store is full, the node waits for space. Any other error stops the node: a
+    /// leader that can't store payloads would block the members that can.
     fn store_failure(&self, attempt: &'static str, name: Multihash, error: WriteError) -> StoreFailure {
         match error {
             WriteError::Full { .. } | WriteError::TooManyFiles => {
-                // The gate says it once, for all of them.
+                // Only at debug level: the gate logs a full store once, instead of once per block.
                 debug!(%name, attempt, error = &error as &dyn std::error::Error, "no_room");
                 StoreFailure::Full
             }
@@ -284,14 +286,14 @@ impl EffectExecutor {
                 self.tell(ExchangeInput::StoreListed { entries, next: page.next });
             }
             Err(error) => {
-                // The sweep is a courtesy: orphans of an earlier life stay until the next start.
+                // The sweep is best effort: orphaned blocks from an earlier run then stay until the next start.
                 warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
                 self.tell(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
             }
         }
     }
 
-    /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame.
+    /// Sends a batch to one peer: small blocks share transfers, and messages share a frame.
     fn send_peer_batch(&self, to: NodeId, PeerBatch { messages, pushes, serves }: PeerBatch) {
         if messages.len() > 1 {
             for group in in_groups(messages, GROUP_MEMBERS_MAX) {
@@ -354,7 +356,7 @@ impl EffectExecutor {
         self.tell(ExchangeInput::ChunkSent { export });
     }
 
-    /// Divides the small blocks of the store into shared transfers, and serves each other block by itself.
+    /// Groups the small stored blocks into shared transfers, and serves all other blocks separately.
     async fn serve_by_length(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
@@ -379,7 +381,7 @@ impl EffectExecutor {
         }
     }
 
-    /// Serves small blocks with one read and one transfer. A block that the read doesn't yield is tried by itself.
+    /// Serves small blocks with one read and one transfer. A block that the read doesn't return is retried separately.
     async fn serve_together(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
@@ -470,17 +472,18 @@ fn unreadable(attempt: &'static str, error: &ReadError) {
     error!(attempt, error = error as &dyn std::error::Error, "block_store_unreadable");
 }
 
-/// How long a transfer may take, with the wait for earlier transfers: on a line of 2 Mbit/s, the longest block takes 270 s. A
-/// peer that is gone ends its transfers sooner, with the connection.
+/// The timeout of a transfer, including the wait for earlier transfers. On a 2 Mbit/s link, the largest block takes 270
+/// s. Transfers to a peer that is down fail sooner, when the connection closes.
 const BULK_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The most small blocks that begin their write together.
+/// The maximum number of small blocks in one write.
 const STORED_TOGETHER_MAX: usize = 1_024;
 
-/// The most blocks of one look-up, which may run on the runtime's thread.
+/// The maximum number of blocks in one lookup, which may run on the runtime's thread.
 const STATS_TOGETHER_MAX: usize = 512;
 
-/// The most bytes of fetched blocks in one transfer: half a second on a line of 2 Mbit/s, well within a fetch's time-out.
+/// The maximum number of bytes of fetched blocks in one transfer: half a second on a 2 Mbit/s link, well within the
+/// fetch timeout.
 const SERVED_BYTES_MAX: usize = 128 << 10;
 
 #[cfg(test)]

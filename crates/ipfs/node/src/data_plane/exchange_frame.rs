@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// The content of a bulk transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BulkContent {
-    /// The content named by the header; for a block with its checksum, if the sender gave it.
+    /// The single item that the header names. A block comes with its checksum, if the sender supplied one.
     One(BulkHeader, Option<u32>),
     /// Small blocks in sequence.
     Blocks(DeliveryReason, Vec<BatchedBlock>),
@@ -62,7 +62,7 @@ impl DeliveryReason {
 /// Several messages or headers in one frame.
 #[derive(Serialize, Deserialize)]
 struct FrameGroup<T> {
-    /// [`GROUP_MARK`] or [`FETCHED_MARK`], the first byte of no message and no header.
+    /// [`GROUP_MARK`] or [`FETCHED_MARK`]. No single message or header starts with these bytes.
     mark: u8,
     members: Vec<T>,
 }
@@ -70,7 +70,7 @@ struct FrameGroup<T> {
 /// A request for a peer's wall clock, or the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockMessage {
-    /// When the request was sent, in milliseconds of the asker's uptime.
+    /// When the request was sent, in milliseconds of the requester's uptime.
     pub(crate) asked: u64,
     /// In a response, the milliseconds since 1970.
     pub(crate) time: Option<u64>,
@@ -81,7 +81,7 @@ pub(crate) fn encode_clock(message: ClockMessage) -> Result<Bytes, EncodeError> 
     frame::encode(FrameKind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-/// `None` if the frame has other messages.
+/// Decodes a clock message; `None` if the frame holds other messages.
 pub(crate) fn decode_clock(frame: &Bytes) -> Result<Option<ClockMessage>, DecodeError> {
     if !has_mark(frame, CLOCK_MARK) {
         return Ok(None);
@@ -170,13 +170,15 @@ pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, Decode
     if bodies.is_empty() { Ok(value) } else { Err(DecodeError::Bodies { kind: FrameKind::Exchange }) }
 }
 
-/// The versions of the protocol between nodes in this release, for a transport that asks. 0.7.0 speaks version 14.
+/// The versions of the node-to-node protocol that this release supports, for transports that negotiate one. 0.7.0
+/// speaks version 14.
 pub const WIRE_VERSIONS: RangeInclusive<u16> = 14..=14;
 
 /// Limit for the messages of a frame, and for the blocks of a transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
-/// The number of no message and of no header: neither has two hundred kinds.
+/// The first byte of a group frame. It can't be mistaken for the tag of a message or a header, since both have fewer
+/// than 200 variants.
 const GROUP_MARK: u8 = 0xff;
 
 /// As [`GROUP_MARK`], for fetched blocks.

@@ -19,7 +19,7 @@ use crate::data_plane::log_holds::LogHolds;
 use crate::runtime;
 use crate::simulation::TaskEvent;
 
-/// Inputs for the data plane that take one place in the loop's queue.
+/// A batch of data plane inputs, which takes one slot in the consensus loop's queue.
 pub(crate) enum InputBatch {
     Each(Box<dyn Iterator<Item = ExchangeInput<VouchedBlock>> + Send>),
     /// A call without an [`ExchangeInput`], which must not block.
@@ -54,7 +54,8 @@ impl fmt::Debug for InputBatch {
 #[derive(Debug)]
 pub(crate) struct GroupGate {
     gate: NodeGate<VouchedBlock>,
-    /// The effects that no input has caused. Empty between calls, so that all effects enter the queue in order.
+    /// Receives the effects that weren't caused by an input. Empty between calls, so that all effects enter the queue
+    /// in order.
     channel: mpsc::UnboundedReceiver<ExchangeEffect<VouchedBlock>>,
     effects: EffectSender,
     holds: LogHolds,
@@ -69,7 +70,7 @@ impl GroupGate {
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
         let mut gate = Self { gate, channel, effects, holds };
-        // The replay of the log has left effects.
+        // Forward the effects that the log replay has produced.
         gate.forward_effects();
         (gate, receiver)
     }

@@ -1,4 +1,4 @@
-//! Holds on the compaction of the log. The payload of a deleted block stays while the log has the delete.
+//! Holds that delay log compaction. The payload of a deleted block is kept while the log contains the delete entry.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LogHolds {
     holds: Arc<Mutex<Vec<Weak<LogIndex>>>>,
-    /// No hold keeps the entries up to this index.
+    /// Entries up to this index may be compacted despite holds.
     given: Arc<AtomicU64>,
 }
 
@@ -24,7 +24,7 @@ impl LogHolds {
         hold
     }
 
-    /// Lets the entries up to `through` go in spite of holds, since evictions wait. No hold is a promise.
+    /// Allows compaction up to `through` despite holds, because evictions are waiting for it. Holds are best effort.
     pub(crate) fn give_way(&self, through: LogIndex) {
         self.given.fetch_max(through.0, Ordering::Relaxed);
     }

@@ -66,7 +66,7 @@ impl LogRepair {
         let mut lost = VecDeque::new();
         for piece in referenced.chunks(CHECKED_AT_ONCE) {
             lost.extend(self.lost(piece.to_vec()).await?);
-            // A store may answer without ever waiting, and heartbeats may share this thread.
+            // A store may respond without ever yielding, and heartbeats may share this thread.
             yield_now().await;
         }
         drop(referenced);
@@ -88,7 +88,7 @@ impl LogRepair {
                 lost.iter().chain(asked.iter().map(|asked| &asked.referenced)).map(|referenced| referenced.named.name);
             self.scrub.send_if_modified(|state| {
                 state.log_lacks = (lost.len() + asked.len() <= COMPARED_MAX).then(|| lacking.collect());
-                // Only reports read this, and no task waits for it.
+                // Only health reports read this field, so no watcher needs a notification.
                 false
             });
             looks.tick().await;
@@ -104,7 +104,7 @@ impl LogRepair {
     }
 
     async fn lost(&self, referenced: Vec<ReferencedBlock>) -> Result<Vec<ReferencedBlock>, RepairError> {
-        // A row may have been renewed by an entry since the start, and deleted behind.
+        // Use the current applied index: since the start, an entry may have renewed a row, and a later one deleted it.
         let applied = self.rows.state().position.index;
         let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, referenced).await?;
         lost.retain(|referenced| !self.inline.holds(&referenced.named.name));
@@ -116,7 +116,7 @@ impl LogRepair {
 const ASKED_MAX: usize = 64;
 const CHECKED_AT_ONCE: usize = 1_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Longer than the data plane tries.
+/// How long to wait for a requested block. Longer than the data plane keeps trying to fetch it.
 const ASKED_FOR: Duration = Duration::from_secs(12);
 
 #[cfg(test)]

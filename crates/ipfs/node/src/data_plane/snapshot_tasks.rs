@@ -1,7 +1,7 @@
-//! Snapshots between the catalog and the data plane: exports for other members, imports here.
+//! Snapshot I/O between the catalog and the data plane: exports for other members, and imports on this node.
 //!
-//! The data plane decides, and this file does the work. A dedicated thread reads an export and holds the table's view.
-//! An import is written beside the state that entries are applied to.
+//! The data plane decides, and this module does the work. A dedicated thread reads an export and holds the table's
+//! view. An import is written next to the live state, to which entries are applied.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct OpenExports {
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
     open: Mutex<BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>>,
-    // Fields are dropped in order, so the token goes last.
+    // Fields are dropped in order, so the token is dropped last.
     work_token: WorkToken,
 }
 
@@ -81,7 +81,7 @@ impl OpenExports {
     }
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>> {
-        // No statement leaves the map half changed.
+        // A panic can't leave the map half updated.
         self.open.lock()
     }
 }
@@ -96,7 +96,7 @@ struct CatalogSnapshot {
 }
 
 impl CatalogSnapshot {
-    /// Holds the state and answers requests for rows until no sender is left. Blocks the thread.
+    /// Holds the state and serves requests for rows until no sender is left. Blocks the thread.
     async fn run(self, driver: NodeDriver, _at_work: WorkToken) {
         let Self { export, rows, genesis, mut asked } = self;
         runtime::delay(BlockingWork::Blocking).await;
@@ -123,7 +123,7 @@ impl ChunkRequest {
     fn respond_from(self, chunks: &mut ExportReader<'_>) -> Result<(), RowError> {
         let Self { after, rows_max, payload_bytes_max, reply } = self;
         if let Some(chunk) = chunks.chunk(after, rows_max, payload_bytes_max)? {
-            // The caller may have gone away.
+            // The caller may have stopped waiting.
             let _ = reply.send(chunk);
         }
         Ok(())
@@ -132,7 +132,7 @@ impl ChunkRequest {
 
 /// Imports snapshots, one after the other, until the queue is closed.
 pub(crate) async fn import_all(
-    // The first argument is dropped last.
+    // Arguments are dropped in reverse order, so the token outlives the others.
     work_token: WorkToken,
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<SnapshotImportJob>,

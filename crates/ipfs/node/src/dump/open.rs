@@ -1,7 +1,7 @@
 //! The open dumps. Each has a thread that owns a view of the catalog, and a hold on the log.
 //!
-//! The hold keeps the payloads of blocks that are deleted during a backup. No backup is wrong without the hold: a client
-//! that misses a block opens a newer dump. So the hold ends as soon as it costs the node too much.
+//! The hold keeps the payloads of blocks that are deleted during a backup. A backup is correct even without the hold: a
+//! client that misses a block opens a newer dump. So the hold ends as soon as it costs the node too much.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -102,7 +102,7 @@ struct DumpWorker {
     since: Instant,
     rows: CatalogReader<Arc<dyn Table>>,
     status: watch::Receiver<ExchangeStatus>,
-    // Fields are dropped in order, so the token goes last.
+    // Fields are dropped in order, so the token is dropped last.
     _work_token: WorkToken,
 }
 
@@ -113,7 +113,8 @@ impl DumpWorker {
         }
     }
 
-    /// Answers until the client has all pages; `None` if the dump ends before. The view ends with the call.
+    /// Serves pages until the client has all of them; `None` if the dump ends earlier. The catalog view is dropped when
+    /// the call returns.
     async fn send_pages(&mut self) -> Option<()> {
         let rows = self.rows.clone();
         let (export, error) = rows.export().map_or_else(|error| (None, Some(error)), |export| (Some(export), None));
@@ -161,7 +162,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
 
 const HOLD_TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// A bound on memory: the data plane tracks each deleted block until the log is compacted.
+/// Limits memory use: the data plane tracks each deleted block until the log is compacted.
 const NAMES_MAX: usize = 500_000;
 
 const COST_CHECKED_EVERY: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Log and catalog of a member that goes on alone match afterwards.
+//! After a forced recovery, the surviving member's log and catalog match.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::node::Node;
 use crate::start::tests::Kept;
 use crate::testing::virtual_time;
 
-/// The disks of node 1, a founding voter of its group.
+/// The disks of node 1, one of its group's initial voters.
 struct Disks {
     kept: Kept,
     genesis: Membership,

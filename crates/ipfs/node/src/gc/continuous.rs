@@ -1,4 +1,4 @@
-//! Continuous collection: the leader removes old blocks without a pin, slowly.
+//! Continuous garbage collection: the leader removes old unpinned blocks at a limited rate.
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
@@ -28,13 +28,13 @@ use crate::write::writer::CommandWriter;
 pub struct GarbageSurvey {
     /// All unpinned blocks.
     pub unpinned: GcPage,
-    /// The number of blocks that are old enough for a continuous collection.
+    /// The number of blocks that are old enough for continuous GC.
     pub old_blocks: u64,
     /// The length of these blocks in bytes.
     pub old_bytes: u64,
 }
 
-/// Collects blocks while this node leads and its policy says so.
+/// Collects garbage while this node is the leader and its policy enables continuous GC.
 #[derive(Debug)]
 pub(crate) struct GarbageCollector {
     pub(crate) gc: Arc<GcState>,
@@ -57,23 +57,23 @@ struct GcWalk {
 
 #[derive(Clone, Copy, Debug, Default)]
 enum GcStage {
-    /// The node doesn't collect, or has just begun to.
+    /// Continuous GC isn't running on this node, or has only just started.
     #[default]
     New,
     Walks,
     RestsUntil(Instant),
 }
 
-/// An unbroken time in which pins keep the collection waiting.
+/// An uninterrupted period in which pins block garbage collection.
 #[derive(Debug, Default)]
 struct GcPause {
     since: Option<Instant>,
-    /// The length at the last warning.
+    /// How long the pause had lasted at the last warning.
     warned: Duration,
 }
 
 impl GcPause {
-    /// The length of the pause, once in each [`LONG_PAUSE`].
+    /// Returns the length of the pause when a warning is due, which is once per [`LONG_PAUSE`].
     fn overdue(&mut self, now: Instant) -> Option<Duration> {
         let length = now.saturating_duration_since(*self.since.get_or_insert(now));
         if length < self.warned + LONG_PAUSE {
@@ -84,7 +84,7 @@ impl GcPause {
     }
 }
 
-/// Why a walk didn't go on.
+/// Why a GC walk didn't continue.
 #[derive(Debug, Error)]
 enum WalkError {
     #[error(transparent)]
@@ -104,7 +104,8 @@ impl GarbageCollector {
         }
     }
 
-    /// Runs until the node has stopped. Every node notes the ages of entries, so that a new leader knows the ages.
+    /// Runs until the node has stopped. Every node tracks the ages of log entries, so that a new leader already knows
+    /// them.
     pub(crate) async fn run(self) {
         let mut looks = interval(POLL_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -123,7 +124,7 @@ impl GarbageCollector {
                     continue;
                 }
             };
-            // Every node follows the pins: any node may be asked to collect.
+            // Every node tracks the incomplete pins, because any node may be asked to run GC.
             if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }
@@ -155,7 +156,8 @@ impl GarbageCollector {
             GcStage::RestsUntil(_) => *walk = GcWalk { stage: GcStage::Walks, ..GcWalk::default() },
             GcStage::Walks => {}
             GcStage::New => {
-                // From the first command on, imports are protected by the age of rows.
+                // Send an empty GC command: after the cluster's first one, the age of rows is what protects the blocks
+                // of imports.
                 self.collect(&[], LogIndex::ZERO).await?;
                 let GcPolicy { grace, blocks_per_second, .. } = policy;
                 info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
@@ -163,7 +165,7 @@ impl GarbageCollector {
             }
         }
         let before = self.gc.old_before();
-        // Blocks that lost their last pin before the first collection have the age of their put.
+        // For blocks that lost their last pin before the cluster's first GC, the age counts from their put.
         if self.reader.rows.collects_since().is_none_or(|since| before <= since) {
             return Ok(());
         }
@@ -176,7 +178,7 @@ impl GarbageCollector {
                 let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
                 node.hold_all_references().await?;
             }
-            // A graph that is being pinned may consist of old blocks.
+            // A DAG that is being pinned may consist of old blocks.
             let unneeded = self.reader.unneeded(names.iter().copied().collect()).await?;
             walk.is_paused = unneeded.is_none();
             let Some(unneeded) = unneeded.map(Vec::from_iter) else { return Ok(()) };
@@ -204,7 +206,7 @@ impl GarbageCollector {
     /// The number and the bytes of the collected blocks; `None` while an import protects all blocks.
     async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
         let mut all = (0, 0);
-        // An empty list is a command as well.
+        // An empty list still produces a command.
         let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
         for names in lists {
             match self.writer.run(DagCommand::CollectOlder { names, before }).await?.dag {
@@ -229,13 +231,13 @@ const POLL_PERIOD: Duration = Duration::from_secs(1);
 /// A pause that is worth a warning.
 const LONG_PAUSE: Duration = Duration::from_secs(600);
 
-/// Pages that are read at a time, at most: few enough for the reads of clients beside.
+/// The maximum number of pages read per poll, low enough not to slow down concurrent client reads.
 const PAGES_PER_LOOK: usize = 10;
 
-/// Walks through all rows in one grace age, if blocks are few.
+/// The number of full walks per grace period, if there are few blocks.
 const WALKS_PER_GRACE: u32 = 24;
 
-/// The longest rest between two walks.
+/// The maximum pause between two walks.
 const REST_MAX: Duration = Duration::from_secs(3_600);
 
 #[cfg(test)]

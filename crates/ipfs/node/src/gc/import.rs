@@ -11,7 +11,7 @@ use crate::task_handle::TaskHandle;
 /// An open import.
 ///
 /// As long as the value lives, this node keeps the import open. Once the import is [ended](Self::end), or was dropped
-/// and [`NodeLimits::import_lease`](crate::NodeLimits::import_lease) has gone by, its blocks may be collected again.
+/// and [`NodeLimits::import_lease`](crate::NodeLimits::import_lease) has elapsed, its blocks may be collected again.
 ///
 /// Open an import before the first check for existing blocks, put the missing ones, [pin](Node::pin_set) the root, and
 /// end the import. [`blockraft_files::keep`] takes these steps, and also ends the import after a failure.

@@ -44,7 +44,7 @@ impl ImportLeases {
         import
     }
 
-    /// The imports whose lease is over, with the last entry that kept each.
+    /// The imports whose lease has expired, each with the log entry that last renewed it.
     fn look(&self, open: &OpenImports) -> Vec<(ImportId, LogIndex)> {
         let due = |holder| {
             let held = open.iter().filter(|(id, _)| ImportHolder::of(*id) == holder);
@@ -96,7 +96,7 @@ pub(crate) async fn watch_imports(
         for (import, last_kept) in due {
             info!(%import, "import_abandoned");
             is_refund_due = true;
-            // After a failure, the next look finds the import again.
+            // After a failure, the next check finds the import again.
             if let Err(WriteError::Stopping) = writer.command(Command::ExpireImport { import, last_kept }).await {
                 return;
             }
@@ -137,7 +137,7 @@ async fn refund_abandoned_uploads(
     }
 }
 
-/// Looks per lease: an abandoned import stays open for a lease and one interval between looks, at most.
+/// The number of checks per lease. An abandoned import stays open for at most one lease plus one check interval.
 const LOOKS_PER_LEASE: u32 = 8;
 
 /// The lease of an import that a node holds. An upload dies with its node, so a short lease ends the import soon.

@@ -1,4 +1,4 @@
-//! Asks the guard of incomplete pins which blocks may be collected, and explains a pause.
+//! Determines which blocks no incomplete pin needs and may therefore be collected, and explains why GC is paused.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::runtime;
 use crate::simulation::TaskEvent;
 
 impl BlockReader {
-    /// Those of the unpinned blocks that no incomplete pin needs; `None` during a pause.
+    /// The unpinned blocks that no incomplete pin needs; `None` while GC is paused.
     pub(crate) async fn unneeded(
         &self,
         mut names: BTreeSet<Multihash>,

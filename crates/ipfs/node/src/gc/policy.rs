@@ -16,20 +16,22 @@ use tokio::time::Instant;
 pub struct GcPolicy {
     /// The mode. Default: off.
     pub mode: GcMode,
-    /// How long a block stays after it was put, or lost its last pin. Default: 24 hours.
+    /// How long a block is kept after it was put, or lost its last pin. Default: 24 hours.
     ///
-    /// A block may stay a quarter longer: not each put of a present block is worth an entry in the log.
+    /// A block may be kept up to a quarter longer, because putting a block that is already present doesn't always write
+    /// a log entry.
     ///
-    /// Each node counts the time since its own start, so that a restart or another leader only delays a collection.
+    /// Each node counts the time since its own start, so a restart or a leader change can only delay garbage
+    /// collection.
     pub grace: Duration,
-    /// The most blocks that go each second. Default: 100.
+    /// The maximum number of blocks deleted per second. Default: 100.
     pub blocks_per_second: u32,
 }
 
 /// When a node collects blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum GcMode {
-    /// Blocks go on demand only.
+    /// Garbage collection runs only on request.
     #[default]
     Off,
     /// The leader removes old blocks without a pin all the time.
@@ -47,12 +49,13 @@ impl Default for GcPolicy {
 pub(crate) struct GcState {
     pub(crate) policy: Mutex<GcPolicy>,
     ages: Mutex<EntryAges>,
-    /// Read indexes, each with a moment before the request: later entries are younger.
+    /// Read indexes, each with an instant before it was requested. Entries after the index are younger than that
+    /// instant.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
     pub(crate) guard: GcGuard,
     /// The pin that paused the last attempt to collect.
     pub(crate) paused_by: Mutex<Option<PinId>>,
-    /// Until when the last search for references without a pin is trusted.
+    /// When to search again for references without a pin. The last result is used until then.
     pub(crate) next_reference_search: Mutex<Option<Instant>>,
     pub(crate) begun: Instant,
 }
@@ -97,9 +100,9 @@ impl GcState {
         }
     }
 
-    /// Rows of entries up to the returned one may be so old that a put of the block renews the row.
+    /// Returns the last entry whose rows may be old enough that a put of the block must renew the row.
     ///
-    /// After a start, a node knows no age, and takes all rows for old.
+    /// After a start, a node knows no ages, and treats all rows as old.
     pub(crate) fn old_through(&self) -> LogIndex {
         let age = renewed_after(self.policy.lock().grace);
         let notes = self.read_indexes.lock();
@@ -111,15 +114,16 @@ impl GcState {
     }
 }
 
-/// The age from which a put of a present block renews the row: a quarter of the grace age.
+/// The age from which a put of a present block renews the row: a quarter of the grace period.
 fn renewed_after(grace: Duration) -> Duration {
     grace / 4
 }
 
-/// The age from which a block may be collected: a put may have found the block at the age of a renewal.
+/// The age from which a block may be collected: the grace period plus the renewal age, because a put doesn't renew a
+/// row that is younger than the renewal age.
 fn collected_after(grace: Duration) -> Duration {
     grace.saturating_add(renewed_after(grace))
 }
 
-/// Notes of read indexes that are kept, about.
+/// The approximate number of read index samples that are kept.
 const NOTES_PER_AGE: u32 = 16;

@@ -1,4 +1,4 @@
-//! Renews blocks before a client that puts the blocks, or has an import open, hears of their presence.
+//! Renews the age of blocks before they are reported as present to a client that puts them or has an import open.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writ
             }
         };
         for RenewalRequest { requester, .. } in round.drain(..) {
-            // The client may have gone away.
+            // The client may have stopped waiting.
             let _ = requester.send(renewed);
         }
     }
@@ -39,11 +39,11 @@ async fn renew(names: &[Multihash], writer: &CommandWriter) -> Result<LogIndex, 
         let done = writer.run(DagCommand::Renew { names }).await?;
         Ok(done.settled.position.index)
     });
-    // The lists share few entries.
+    // The lists are renewed concurrently, so that they need only a few log entries.
     renewed.buffer_unordered(LISTS_MAX).try_fold(LogIndex::ZERO, async |last, index| Ok(last.max(index))).await
 }
 
-/// Requests that wait for the next round, at most. Further callers wait for a place.
+/// The maximum number of requests queued for the next round. Further callers wait until the queue has capacity.
 pub(crate) const RENEWALS_MAX: usize = 64;
 
 /// Callers that share a round, at most.

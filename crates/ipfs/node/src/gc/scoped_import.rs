@@ -59,5 +59,5 @@ impl ScopedImport {
     }
 }
 
-/// How long an upload's answer waits for the end of the import.
+/// How long an upload's response waits for the end of the import.
 const END_TIMEOUT: Duration = Duration::from_secs(5);

@@ -24,11 +24,11 @@ pub enum CollectError {
     /// An import is open that may need any block. Try again later.
     #[error("an import is open that may need any block: nothing is collected until it has ended")]
     Held,
-    /// A large pin takes hold of its blocks, which nothing else may protect.
+    /// GC is paused while a large pin is still acquiring its blocks, which may have no other protection.
     /// [`Node::gc_pause`](crate::Node::gc_pause) names the pin.
     #[error("a DAG is being pinned: nothing is collected until the pin is complete, or has stalled for two minutes")]
     Pinning,
-    /// A [comparison](crate::Node::catalog_audit) has found the members' catalogs unequal or miscounted.
+    /// A [catalog audit](crate::Node::catalog_audit) has found that the members' catalogs differ or have wrong counts.
     #[error("garbage collection is stopped: the members' catalogs differ or have wrong counts; see `blockraft status`")]
     Suspect,
     /// The outcome for a block is unknown.

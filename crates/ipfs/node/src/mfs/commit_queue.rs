@@ -1,7 +1,8 @@
-//! Lets changes of the mutable folders take turns, so that no node loses every race against the leader.
+//! Queues the MFS commits of all nodes, so that no node loses every race against the leader.
 //!
-//! The changes of one node wait for a lock. A node that has lost a race joins a queue in a reference, and while the queue
-//! exists, all nodes join. The queue only saves work: the compare-and-swap of the root is what keeps changes apart.
+//! The changes of one node wait for a local lock. A node that has lost a race joins a queue that is stored in a
+//! reference, and while the queue exists, all nodes join it. The queue only saves work: the compare-and-swap on the
+//! root is what serializes changes.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::runtime;
 
-/// The right to try a change. Dropping the value leaves the queue in the background.
+/// Permission to attempt an MFS commit. When it is dropped, the node leaves the queue in the background.
 pub(crate) struct CommitPermit {
     node: Node,
     lock: Option<OwnedMutexGuard<()>>,
@@ -75,7 +76,7 @@ impl Drop for CommitPermit {
         let node = self.node.clone();
         let lock = self.lock.take();
         runtime::spawn(async move {
-            // After a failure, the other nodes lose their patience.
+            // If leaving fails, the other nodes remove this node from the queue after a timeout.
             let _failed = leave(&node).await;
             drop(lock);
         });
@@ -93,7 +94,7 @@ async fn leave(node: &Node) -> Result<(), WriteError> {
     }
 }
 
-/// The waiting nodes, the first in front.
+/// The nodes that are waiting to commit, in order.
 struct CommitQueue {
     nodes: Vec<NodeId>,
     record: Option<ReferenceTarget>,
@@ -107,7 +108,8 @@ impl CommitQueue {
         Ok(Self { nodes, record: found.value, read_at: found.position.index })
     }
 
-    /// Returns false if another node was faster. A queue that outgrows a record begins anew.
+    /// Replaces the queue; returns false if another node changed it first. A queue that no longer fits in a record is
+    /// reset.
     async fn replace(self, node: &Node, nodes: Vec<NodeId>) -> Result<bool, WriteError> {
         let target = ReferenceTarget::of_record(&nodes).ok().filter(|_| !nodes.is_empty());
         match node.change_reference(ReferenceChange { name: name(), expected: self.record, target }).await {

@@ -19,7 +19,8 @@ use crate::node::Node;
 use crate::node::blocks::{driven, foreign_outcome};
 use crate::runtime;
 
-/// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
+/// Tries a change without an import. If there is a `payer`, it puts the new blocks, and the change is committed
+/// separately.
 pub(crate) fn submit<'a>(
     node: &'a Node,
     edit: MfsEdit,
@@ -48,7 +49,7 @@ pub(crate) fn submit<'a>(
     })
 }
 
-/// The duty to serve the inbox.
+/// The task that commits the jobs in the MFS inbox.
 struct MfsCommitter {
     node: Node,
     is_done: bool,
@@ -61,9 +62,10 @@ impl MfsCommitter {
         while let Some(first) = inbox.first() {
             let begun = Instant::now();
             let group = CommitGroup { node: self.node.clone(), payer: None, jobs: vec![(first, None)] };
-            // After a panic, the callers of the group hear that the outcome is unknown.
+            // After a panic, the group's callers get an unknown outcome.
             let callers = driven(group.run()).await.unwrap_or(0);
-            // Steady writers would otherwise split into two groups that take turns, at twice the commits.
+            // Wait briefly for the callers' next changes. Steady writers would otherwise split into two alternating
+            // groups, which doubles the number of commits.
             if callers >= WRITES_MIN {
                 let _late = timeout(begun.elapsed().min(LINGER_MAX), inbox.gather(callers.min(JOBS_MAX))).await;
             }
@@ -92,16 +94,16 @@ struct CommitGroup<'a> {
 }
 
 impl CommitGroup<'_> {
-    /// Returns the number of callers: the answered ones, and those that waited meanwhile.
+    /// Returns the number of callers: those that got a response, plus those that queued up meanwhile.
     async fn run(mut self) -> usize {
         let ended = self.commit_with_permit().await;
         if let Err(halt @ (CommitFailure::Read(_) | CommitFailure::Write(WriteError::NotProposed { .. }))) = &ended {
-            // Otherwise each waiting change would wait for a quorum in its turn.
+            // Fail the waiting changes too. Otherwise each of them would wait for a quorum, one after the other.
             self.node.shared.mfs_inbox.take_all().into_iter().for_each(|job| job.end(JobOutcome::Halted(halt.clone())));
         }
         let callers = self.jobs.len() + self.node.shared.mfs_inbox.waiting();
         for (job, refusal) in self.jobs {
-            // A refusal may rest on earlier changes of the group, so it counts only with them.
+            // A refusal may depend on earlier changes in the group, so it is valid only if those were committed.
             job.end(match &ended {
                 Ok(releasing) => refusal.map_or(JobOutcome::Done(*releasing), JobOutcome::Refused),
                 Err(halt) => JobOutcome::Halted(halt.clone()),
@@ -110,7 +112,7 @@ impl CommitGroup<'_> {
         callers
     }
 
-    /// Returns the pin of the former root, if its release goes on.
+    /// Returns the pin of the former root, if it is still being released.
     async fn commit_with_permit(&mut self) -> Result<Option<PinId>, CommitFailure> {
         let mut permit = CommitPermit::take(&self.node).await.map_err(CommitFailure::Write)?;
         for _ in 0..ATTEMPTS_MAX {
@@ -131,7 +133,7 @@ impl CommitGroup<'_> {
         Err(CommitFailure::Deferred)
     }
 
-    /// Applies the jobs, and further ones while the commit has room. `None` if all are refused.
+    /// Applies the jobs, and takes more from the inbox until the commit is full. `None` if all are refused.
     async fn build(&mut self, before: Option<Cid>) -> Result<Option<(MfsCommit, Vec<Block>)>, CommitFailure> {
         let stage = StagingAccess::new(&self.node);
         let mut draft = MfsDraft::new(&stage, before.clone());
@@ -155,7 +157,7 @@ impl CommitGroup<'_> {
                 }
                 applied => self.jobs.push((job, applied.err())),
             }
-            // A wide folder takes long, and this thread may have to send heartbeats.
+            // A large directory takes a long time, and this thread may also have to send heartbeats.
             yield_now().await;
         }
         if self.jobs.is_empty() {
@@ -205,7 +207,7 @@ impl CommitGroup<'_> {
             WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
                 CommitFailure::Put(AccessError::new("putting blocks", error))
             }
-            // Such as a block over the limit, which is the fault of one change.
+            // For example, a block over the size limit, which only one of the changes has caused.
             _ => CommitFailure::Deferred,
         });
         match done.transpose().inspect_err(note) {
@@ -225,14 +227,14 @@ impl CommitGroup<'_> {
     }
 }
 
-/// The most changes of a commit.
+/// The maximum number of changes in a commit.
 const JOBS_MAX: usize = 32;
 
-/// With so many bytes in all versions of the changed folders, a commit takes no further change.
+/// A commit takes no further changes once all versions of the changed directories add up to this many bytes.
 const DRAFT_BYTES_MAX: usize = 1 << 20;
 
-/// The most puts of a commit: a small part of what a session allows.
+/// The maximum number of puts in a commit: a small part of a session's limit.
 const PUTS_MAX: usize = 512;
 
-/// The most links of a commit, which have to fit in one entry.
+/// The maximum number of links in a commit, since they have to fit in one log entry.
 const LINKS_MAX: usize = 30_000;

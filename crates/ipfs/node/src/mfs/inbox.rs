@@ -12,7 +12,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::read::read_error::ReadError;
 
-/// The waiting changes. Each has a waiting caller, which bounds their number.
+/// The waiting changes. Each has a waiting caller, which limits their number.
 #[derive(Default)]
 pub(crate) struct MfsInbox {
     /// The oldest in front; `None` while no task serves them.
@@ -29,15 +29,15 @@ pub(crate) struct MfsJob {
     pub(crate) caller: oneshot::Sender<JobOutcome>,
 }
 
-/// What a job does to the folders.
+/// The MFS modification that a job makes.
 pub(crate) enum MfsEdit {
     Change(Box<Change>),
     Write(MfsPath, WriteOptions, Bytes),
 }
 
-/// The end of a job.
+/// The outcome of an MFS job.
 pub(crate) enum JobOutcome {
-    /// With the pin of the former root, if its release goes on.
+    /// The job was committed. Holds the pin of the former root, if that pin is still being released.
     Done(Option<PinId>),
     Refused(MfsError),
     Halted(CommitFailure),
@@ -84,7 +84,7 @@ impl MfsInbox {
         self.jobs.lock().as_ref().map_or(0, VecDeque::len)
     }
 
-    /// Returns once so many jobs wait. Only for the serving task.
+    /// Returns once `jobs` jobs are waiting. Only the committing task may call this.
     pub(crate) async fn gather(&self, jobs: usize) {
         while self.waiting() < jobs {
             self.arrival.notified().await;

@@ -1,4 +1,4 @@
-//! Reads the root of the mutable folders, and publishes changes of any size.
+//! Reads the MFS root, and publishes changes of any size.
 
 use core::time::Duration;
 
@@ -23,10 +23,10 @@ use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
-/// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
+/// Changes the MFS (Mutable File System) through one node. Each change is linearizable, and takes effect once.
 ///
-/// While a value from [`Node::open_mfs`] lives, no collection takes the blocks of a root that the value has seen, or
-/// blocks that are put. [`Node::folders`] saves the log entries of that protection.
+/// While a value from [`Node::open_mfs`] lives, garbage collection spares the blocks of every root that the value has
+/// seen, and blocks that are put. [`Node::folders`] omits that protection, and the log entries that it costs.
 ///
 /// # Examples
 /// ```
@@ -49,14 +49,14 @@ pub struct Mfs {
     pub(crate) shares_commits: bool,
 }
 
-/// Why the mutable folders weren't changed, or aren't known to be.
+/// Why an MFS change failed, or has an unknown outcome.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum NodeMfsError {
-    /// The change doesn't fit the folders, or blocks can't be read or put.
+    /// The change doesn't apply to the current MFS tree, or blocks can't be read or put.
     #[error(transparent)]
     Change(#[from] MfsError),
-    /// The new root can't be kept: blocks of copied content are absent, for example.
+    /// The new root can't be pinned: blocks of copied content are absent, for example.
     #[error(transparent)]
     Pin(#[from] PinError),
     /// The root can't be read.
@@ -78,15 +78,15 @@ impl Mfs {
         self
     }
 
-    /// Lets concurrent small changes share one commit, which mostly is one log entry. The node then puts their blocks
-    /// itself, so leave this off for an access that has to see each put, as for a quota.
+    /// Lets concurrent small changes share one commit, which is usually one log entry. The node then puts their blocks
+    /// itself, so leave this off if the `BlockAccess` has to see each put, for example to charge a quota.
     #[must_use]
     pub const fn sharing_commits(mut self, shares_commits: bool) -> Self {
         self.shares_commits = shares_commits;
         self
     }
 
-    /// The folders as of now, to read from or to [write](MfsDraft::write) a file for.
+    /// A draft of the current MFS tree, for reading or for [writing](MfsDraft::write) a file.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -126,8 +126,8 @@ impl Mfs {
         self.in_import(Box::pin(large)).await
     }
 
-    /// Replaces the root by a stored folder, or by an empty one. No block of the present root is read, so the call also
-    /// works after a loss. Returns the new root.
+    /// Replaces the root with a stored directory, or with an empty one. No block of the present root is read, so the
+    /// call also works after blocks were lost. Returns the new root.
     ///
     /// # Errors
     /// As [`change`](Self::change).
@@ -160,7 +160,7 @@ impl Mfs {
         };
         match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
             JobOutcome::Done(releasing) => {
-                // A collection after a removal or a replacement should find the garbage.
+                // Wait for the release, so that a GC right after a removal or a replacement finds the garbage.
                 if let Some(pin) = releasing.filter(|_| may_free) {
                     let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
                 }
@@ -196,7 +196,7 @@ impl Mfs {
                 if !matches!(changed, Err(NodeMfsError::Change(MfsError::Overtaken))) {
                     break;
                 }
-                // Other changes go on meanwhile.
+                // Other changes can proceed meanwhile.
                 let again = self.draft(blocks).await?.rewrite(written).await?;
                 changed = self.publish(blocks, &Change::Write(again)).await;
             }
@@ -206,14 +206,14 @@ impl Mfs {
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
         if !matches!(change, Change::Write(_)) {
-            // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
+            // A dry run fetches lost and cold blocks without blocking other changes. A write has already read its path.
             self.draft(blocks).await?.apply(change).await?;
         }
         let large = change.content().filter(|it| it.kind == EntryKind::Directory || it.total_size > EARLY_PIN_BYTES);
         self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
     }
 
-    /// The first pin of `large` content takes long, so it comes before the turn.
+    /// Pinning `large` content for the first time is slow, so it happens before the commit permit is taken.
     async fn move_root(
         &self,
         blocks: &dyn BlockAccess,
@@ -226,7 +226,7 @@ impl Mfs {
         }
         let changed = self.change_with_permit(blocks, goal, &mut spent).await;
         for pin in spent {
-            // The catalog spares the pin of the present root. The leader releases what a failure leaves.
+            // The catalog never releases the pin of the current root. If a release fails, the leader finishes it.
             let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
         }
         changed
@@ -274,12 +274,12 @@ impl Mfs {
         Err(NodeMfsError::Contended)
     }
 
-    /// Puts the folders that a change makes of `before`, and returns their root.
+    /// Applies a change to the root `before`, puts the resulting directories, and returns the new root.
     async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, NodeMfsError> {
         let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
         let StoredDraft { root, blocks, .. } = draft.store().await?;
-        // The pin would find the missing links too, but only after a step in vain.
+        // The pin would find the missing links too, but only after a wasted step.
         try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|dag_node| self.node.record_links(dag_node))).await?;
         Ok(root)
     }
@@ -302,8 +302,8 @@ enum RootSource<'a> {
 /// How often a long write is repeated because others changed its file.
 const REWRITES_MAX: usize = 8;
 
-/// A folder, or a file with more bytes, is pinned before the change takes its turn.
+/// Directories, and files larger than this, are pinned before the change takes the commit permit.
 const EARLY_PIN_BYTES: u64 = 8 << 20;
 
-/// How long an answer waits until the blocks of the former root are given back.
+/// How long a response waits for the blocks of the former root to be released.
 const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);

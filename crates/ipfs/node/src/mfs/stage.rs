@@ -1,6 +1,6 @@
 //! The blocks of a commit under construction: new blocks in memory, on top of this node's own copies.
 //!
-//! A stage never waits for a peer or a bucket, and gives each change a budget. So no change holds up the others.
+//! Staging never waits for a peer or a bucket, and gives each change a budget. So no change holds up the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use thiserror::Error;
 use crate::node::Node;
 use crate::pins::linking::links_of;
 
-/// An access whose puts store nothing.
+/// A `BlockAccess` that keeps new blocks in memory instead of storing them.
 pub(crate) struct StagingAccess<'a> {
     node: &'a Node,
     new: Mutex<BTreeMap<Multihash, Block>>,
@@ -22,7 +22,7 @@ pub(crate) struct StagingAccess<'a> {
     spent: Mutex<(usize, usize)>,
 }
 
-/// The new part of a graph.
+/// The new part of a DAG.
 #[derive(Default)]
 pub(crate) struct StagedDag {
     pub(crate) blocks: Vec<Block>,
@@ -66,7 +66,8 @@ impl<'a> StagingAccess<'a> {
         Some(staged)
     }
 
-    /// The links of stored content, down to the subgraphs that pins hold; `None` if a block is absent, or beyond the budget.
+    /// The links of stored content, down to the sub-DAGs that pins hold; `None` if a block is absent, or beyond the
+    /// budget.
     pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(DagNodeId, Vec<DagNodeId>)>> {
         let shared = &self.node.shared;
         let mut ahead = vec![DagNodeId::of(content)?];
@@ -132,6 +133,6 @@ impl BlockAccess for StagingAccess<'_> {
     }
 }
 
-/// The budget of a change, and of the new folders of a commit.
+/// The block budget of one change, and of the new directories of a commit.
 const BLOCKS_MAX: usize = 160;
 const BYTES_MAX: usize = 4 << 20;

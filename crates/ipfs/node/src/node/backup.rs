@@ -57,8 +57,8 @@ impl Node {
         }
     }
 
-    /// The bytes on this node, whether or not the block has a row, or in the bucket. A bucket that fails is an error, and
-    /// a damaged pack is none.
+    /// Reads a block from this node's store, even if it has no catalog row, or else from the bucket. A bucket failure
+    /// is an error; a damaged pack yields `None`.
     async fn stored_copy(&self, name: Multihash) -> Result<Option<Bytes>, ReadError> {
         let reader = &self.shared.reader;
         let deadline = reader.deadline();
@@ -82,7 +82,7 @@ impl Node {
         Ok(copy?.map(|block| block.into_bytes()))
     }
 
-    /// Whether the cluster's folder answers, and has no good copy of a packed block.
+    /// Whether the cluster's bucket prefix is reachable but has no intact copy of a packed block.
     async fn is_gone_from_pack(&self, name: Multihash) -> bool {
         let reader = &self.shared.reader;
         let Some(tier) = reader.rows.tier().ok().and_then(|tier| tier.value) else { return false };
@@ -92,5 +92,5 @@ impl Node {
     }
 }
 
-/// Concurrent reads of one request: neighbours in a pack share a GET only if they are read at once.
+/// Concurrent reads of one request: neighbours in a pack share a GET only if they are read at the same time.
 const COLD_READS_MAX: usize = 512;

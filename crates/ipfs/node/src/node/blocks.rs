@@ -27,8 +27,8 @@ impl Node {
     /// Puts a block: resolves when bytes and entry are durable on a quorum and the block is visible here or at the
     /// leader.
     ///
-    /// If the block is visible already and its copy here is whole, the put costs a read index and a read. If the copy
-    /// isn't whole, the bytes are written anew, here and wherever they are missing.
+    /// If the block is visible already and its local copy is intact, the put costs a read index and a read. If the copy
+    /// isn't intact, the bytes are written again, here and wherever they are missing.
     ///
     /// Waits while too much is being put. Retries only if the command was certainly not proposed. Dropping the future
     /// leaves the outcome open: the put may happen or not, and staged bytes are reclaimed unless an entry names them.
@@ -99,21 +99,22 @@ impl Node {
     /// Puts a block as the command `request_id` of a session.
     ///
     /// The command always goes through the log, so that every replica records its execution. If the block is visible
-    /// and whole here, the bytes aren't sent.
+    /// and intact here, the bytes aren't sent.
     ///
-    /// While the outcome is unknown, the command is repeated, until the time is over. A repetition with the same turn,
-    /// here or at another node, returns the outcome of the first execution. Dropping the future leaves the outcome open
-    /// until then.
+    /// While the outcome is unknown, the command is repeated, until the request times out. A retry with the same
+    /// request id, here or at another node, returns the outcome of the first execution. Dropping the future leaves the
+    /// outcome open until then.
     ///
     /// # Errors
-    /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same turn.
+    /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same request id.
     pub async fn put_in(&self, request_id: RequestId, block: Block) -> Result<Written, WriteError> {
         let written = self.shared.writer.put(&self.shared.reader, Some(request_id), block).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok(written)
     }
 
-    /// Puts blocks concurrently as commands of a session: the first in `request_id`, the others in the turns behind.
+    /// Puts blocks concurrently as commands of a session: the first has `request_id`, and the others have the following
+    /// request ids.
     pub async fn put_many_in(&self, request_id: RequestId, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         self.put_all(Some(request_id), blocks).await
     }
@@ -133,7 +134,7 @@ impl Node {
         self.shared.reader.get(multihash, consistency).await
     }
 
-    /// Gets blocks concurrently, in the order asked.
+    /// Gets blocks concurrently, in the order requested.
     ///
     /// The presence of all blocks is as of one moment, and costs at most one read index. A present but unreadable block
     /// has an error of its own.
@@ -170,13 +171,13 @@ impl Node {
     /// Whether this node lists all the blocks, and its store has a copy of each with the right checksum.
     ///
     /// Reads the copies, but takes no read index: only a [batch](Self::batch) tells whether the blocks are present.
-    /// False proves no damage: a block may not be stored yet, the store may keep no checksums, or too many checks may be
-    /// under way.
+    /// `false` doesn't prove that a copy is damaged: a block may not be stored yet, the store may keep no checksums, or
+    /// too many checks may be under way.
     pub async fn has_intact_copies(&self, multihashes: &[Multihash]) -> bool {
         self.shared.reader.has_intact_copies(multihashes).await
     }
 
-    /// Deletes a block: afterwards only `Local` reads may still find the block, and others as
+    /// Deletes a block: afterwards only `Local` reads may still find the block, and other reads only to the extent that
     /// [`Consistency::Confirmed`] allows.
     ///
     /// The bytes are reclaimed when the log no longer needs them. The content of a reference is never deleted, so in a
@@ -234,8 +235,8 @@ impl Node {
 
     /// A page of at most `limit` (1 to 1,000) visible blocks after `after`, in the order of multihashes.
     ///
-    /// Successive pages contain every block exactly once that is present throughout; together they are no snapshot.
-    /// Carry the position of a page into the next call.
+    /// A block that is present throughout the listing appears exactly once, but the pages together aren't a snapshot.
+    /// Pass the position of a page into the next call.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -248,7 +249,7 @@ impl Node {
         self.shared.reader.list(after, limit, consistency).await
     }
 
-    /// How many blocks are visible, and their bytes, as of the answer's position.
+    /// How many blocks are visible, and their bytes, as of the response's position.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -256,18 +257,18 @@ impl Node {
         self.shared.reader.count(consistency).await
     }
 
-    /// Times of the stages of client puts at this node since the start.
+    /// The latencies of each stage of the client puts at this node since it started.
     ///
-    /// `put` is a whole put. `room` is the wait while too much was being put. `copies` ends when a majority has the
-    /// bytes on disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has
-    /// applied it.
+    /// `put` is a whole put. `room` is the wait caused by backpressure. `copies` ends when a majority has the bytes on
+    /// disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has applied it.
     /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
     #[must_use]
     pub fn put_times(&self) -> PutTimes {
         self.shared.put_timer.times()
     }
 
-    /// Sets whether blocks of 513 bytes to 4 KiB ride in the log even while 48 or more writes are under way through this node.
+    /// Sets whether blocks of 513 bytes to 4 KiB are inlined in the log even while 48 or more writes are in flight
+    /// through this node.
     ///
     /// Off by default. An inlined block is written three times instead of once, but blocks of about 1 KiB are put faster that
     /// way. `NodeLimits::inline_bytes_max` limits the length in any case.
@@ -275,9 +276,10 @@ impl Node {
         self.shared.writer.inlining.keep_short(is_on);
     }
 
-    /// About how many bytes of any blocks the peers have received from this node; only growth has a meaning.
+    /// The approximate number of block bytes, of any blocks, that the peers have received from this node. Only an
+    /// increase is meaningful.
     ///
-    /// `None` unless a put of one of these blocks still waits for transfers to peers after the time of a request.
+    /// `None` unless a put of one of these blocks is still waiting for transfers to peers after the request timeout.
     #[must_use]
     pub fn put_progress(&self, multihashes: &[Multihash]) -> Option<u64> {
         let transport = &self.shared.transport;
@@ -304,7 +306,7 @@ impl Node {
     /// Puts blocks like [`put_many`](Self::put_many), in a session of the node.
     ///
     /// After a change of leader the node repeats the puts, and each takes effect once. An outcome stays
-    /// [unknown](WriteError::Unknown) only if no leader answers within the time of a request.
+    /// [unknown](WriteError::Unknown) only if no leader responds within the request timeout.
     pub async fn put_many_once(&self, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         let node = self.clone();
         let count = blocks.len();
@@ -341,7 +343,8 @@ impl Node {
         results
     }
 
-    /// Deletes a block like [`delete`](Self::delete), once, as [`put_many_once`](Self::put_many_once) puts.
+    /// Deletes a block like [`delete`](Self::delete), but in a session of the node, like
+    /// [`put_many_once`](Self::put_many_once), so that it takes effect once.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -350,7 +353,7 @@ impl Node {
         self.command_once(None, Command::Delete { multihash }).await
     }
 
-    /// Carries out a command in the caller's turn, or in a turn of the node.
+    /// Executes a command under the caller's request id, or else under a request id from the node's own session.
     pub(crate) async fn command_once(
         &self,
         request_id: Option<RequestId>,
@@ -415,7 +418,7 @@ impl Node {
         }
     }
 
-    /// The error of a write that didn't begin, because a read before has failed.
+    /// The error for a write that never began, because a preceding read failed.
     pub(crate) fn unread(&self, error: &ReadError) -> WriteError {
         if matches!(error, ReadError::Stopping) { WriteError::Stopping } else { self.unwritten() }
     }
@@ -428,7 +431,7 @@ impl Node {
 }
 
 /// Runs a write in a task that ends with the caller's future. A caller that isn't polled, such as the request of a slow
-/// HTTP client, would otherwise keep its turn open, and soon stall all writes of the session.
+/// HTTP client, would otherwise keep its request id open, and soon stall all writes of the session.
 pub(crate) async fn driven<T: Send + 'static>(
     write: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, WriteError> {
@@ -440,5 +443,5 @@ pub(crate) const fn foreign_outcome() -> WriteError {
     WriteError::Unknown { reason: "the response has the outcome of another command" }
 }
 
-/// Puts of one call that take their turns together: a small part of what a session allows.
+/// The maximum number of request ids that one call's puts take at once: a small part of a session's limit.
 const REQUEST_IDS_MAX: usize = 256;

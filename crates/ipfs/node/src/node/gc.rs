@@ -40,12 +40,12 @@ impl Node {
         Ok(GcPage { blocks: page.rows.len() as u64, bytes, next: page.next })
     }
 
-    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
+    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing after `after`.
     ///
-    /// Writes go on meanwhile. **Every block that isn't pinned goes**, also a block put a moment ago. Blocks stay that
-    /// were put or found while a still open [import](Self::open_import) was open. While an import from before the
-    /// first collection is open, or a large pin takes hold of its blocks, nothing is deleted. The blocks of a small
-    /// incomplete pin stay, and so does the current content of every reference.
+    /// Writes continue meanwhile. **Every block that isn't pinned is deleted**, even a block put a moment ago. Blocks
+    /// that were put or found during an [import](Self::open_import) that is still open are kept. Nothing is deleted
+    /// while an import from before the cluster's first GC is open, or while a large pin is acquiring its blocks. The
+    /// blocks of a small incomplete pin are kept, and so is the current content of every reference.
     ///
     /// # Errors
     /// See [`CollectError`].
@@ -75,7 +75,7 @@ impl Node {
         let mut removed = Vec::new();
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
-        // A lower count needs a look at the rows: blocks were spared, or a leader change repeated the command.
+        // If fewer blocks were collected, check the rows: blocks were spared, or a leader change repeated the command.
         let is_complete = collected.blocks == unpinned.len() as u64;
         let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
@@ -120,10 +120,10 @@ impl Node {
             }
             let unneeded =
                 self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
-            // A page has no more rows than a command has names. The first page makes a command in any case: imports that
-            // are opened later then protect only what they find.
+            // A page always fits in one command. The first page sends a command even if it is empty, so that imports
+            // that are opened later protect only the blocks that they find.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
-            // A block that is put again after this look stays.
+            // A block that is put again after this read is kept.
             let command = DagCommand::CollectOlder { names, before: position.index.next() };
             match self.dag_command(command).await?.0 {
                 DagOutcome::Collected { blocks, bytes } => Ok(GcPage { blocks: blocks.into(), bytes, next: page.next }),
@@ -155,7 +155,7 @@ impl Node {
         self.shared.gc.begun.elapsed()
     }
 
-    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing behind `after`.
+    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing after `after`.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -177,8 +177,8 @@ impl Node {
 }
 
 impl Node {
-    /// Names the pin behind this node's last [`CollectError::Pinning`], and the command that
-    /// ends the pause. `None` if that pin is gone, or a collection has succeeded since.
+    /// Names the pin behind this node's last [`CollectError::Pinning`], and the command that ends the pause. `None` if
+    /// that pin is gone, or a GC has succeeded since.
     pub async fn gc_pause(&self) -> Option<String> {
         self.shared.reader.pause_advice().await
     }
@@ -225,7 +225,7 @@ impl Node {
         Ok(ReadResponse { value: value.iter().map(|(id, _)| self.shared.leases.describe(id)).collect(), position })
     }
 
-    /// Keeps an import open for another lease, whichever node opened the import.
+    /// Renews the lease of an import, whichever node opened the import.
     ///
     /// An [`Import`] does so by itself. The call is for servers whose clients hold imports.
     ///
@@ -263,7 +263,7 @@ impl Node {
         }
     }
 
-    /// Keeps an open import from now on.
+    /// Returns a handle that keeps renewing an open import.
     pub(crate) fn kept(&self, id: ImportId) -> Import {
         let lease = self.shared.leases.of(ImportHolder::of(id));
         let keeper = runtime::spawn(keep(self.shared.writer.clone(), lease, id));
@@ -331,7 +331,7 @@ impl Node {
         after: Option<Multihash>,
     ) -> Result<(GcSweep, Vec<Multihash>), CollectError> {
         if after.is_none() {
-            // The usage that an earlier release has recorded is converted with the cluster version.
+            // Usage that an earlier release recorded is converted when the cluster version is raised.
             self.require_version(ClusterVersion::NEWEST).await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
@@ -347,7 +347,8 @@ impl Node {
         Ok(Box::pin(self.sweep_page(after, page)).await?.value)
     }
 
-    /// After an empty GC command, a put protects its block from later ones. It also fails early if GC is stopped.
+    /// Sends an empty GC command. After it, a put protects its block from later GC commands. The call also fails early
+    /// if GC is stopped.
     async fn collect_nothing(&self) -> Result<(), CollectError> {
         let position = self.shared.reader.read_aside(CatalogReader::cluster_version).await?.position;
         self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await.map(drop)
@@ -425,7 +426,7 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     let mut pause = period;
     loop {
         sleep(pause).await;
-        // A backlog of puts may outlast the lease.
+        // Skip the queue, because a backlog of puts may outlast the lease.
         let kept = writer.run_urgently(Command::KeepImport { import }).await;
         pause = match kept.and_then(|written| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
             Ok(KeepImportOutcome::Kept) => period,
@@ -466,7 +467,7 @@ const fn level(quota: u64, waste: UnchargedBytes) -> WasteLevel {
     }
 }
 
-/// Renewals per lease: an election or two may come in between.
+/// The number of renewals per lease, which leaves time for an election or two.
 const KEPT_PER_LEASE: u32 = 4;
 
 /// Pause after a failed renewal.
@@ -475,15 +476,17 @@ const KEEP_IMPORT_PAUSE: Duration = Duration::from_secs(1);
 /// The tolerated garbage, in multiples of the quota. A deletion reads all of it, so it should free a large part.
 const GARBAGE_QUOTAS_MAX: u64 = 2;
 
-/// The most log entries whose garbage is kept, which bounds the memory of a deletion.
+/// The maximum number of log entries whose garbage is kept, which limits the memory use of a deletion.
 const AGES_MAX: usize = 1 << 16;
 
-/// The most incomplete pin requests with which an owner may upload, in multiples of its quota. Garbage is deleted so that
-/// both together stay below it.
+/// The maximum size of an owner's incomplete pin requests, in multiples of its quota; beyond it, the owner may not
+/// upload. Garbage is deleted so that requests and garbage together stay below this limit.
 pub(crate) const WASTE_QUOTAS_MAX: u64 = 4;
 
-/// The garbage, in multiples of the quota, with which an owner may upload while open imports or pins delay its deletion.
+/// How much garbage an owner may have and still upload, in multiples of its quota, while open imports or pins delay the
+/// deletion.
 pub(crate) const DELAYED_QUOTAS_MAX: u64 = 16;
 
-/// While all owners together have no more garbage, nobody is refused for it. Small quotas would be exceeded too soon.
+/// While the garbage of all owners together is within this size, no upload is refused because of garbage. Otherwise
+/// owners with small quotas would reach their limit too soon.
 pub(crate) const SHARED_GARBAGE_BYTES: u64 = 4 << 30;

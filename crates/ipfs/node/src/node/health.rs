@@ -28,7 +28,7 @@ use crate::peers::reports;
 use crate::peers::reports::{REQUESTS_MAX, ReportRequest};
 use crate::runtime;
 
-// The health of this node's disk and copies, and the members without room.
+// The health of this node's disk and copies, and the members that are out of space.
 impl Node {
     /// The health of this node's disk and copies. Waits half a second at most for the disk.
     pub async fn health(&self) -> NodeHealth {
@@ -58,7 +58,8 @@ impl Node {
         }
         let call = InputBatch::Call(Box::new(|exchange| exchange.assume_full(LARGE_BLOCK_BYTES)));
         let _stopped = self.shared.reader.driver.gate(call);
-        // The status is a few ticks old, and the first client must not be told that the disk works.
+        // The status lags by a few ticks. Wait for it, so that the first client doesn't see the disk reported as
+        // healthy.
         let mut status = self.shared.exchange.clone();
         let is_reported = async { status.wait_for(|status| status.store != StoreStatus::Working).await.is_ok() };
         let _has_space = timeout(DISK_STALL_TIMEOUT, is_reported).await;
@@ -83,8 +84,8 @@ impl Node {
         }
     }
 
-    /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in a sound
-    /// pack needs no copy.
+    /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in an
+    /// intact pack needs no copy.
     async fn awaits_copies(&self) -> bool {
         let reader = &self.shared.reader;
         let repairs = self.shared.exchange.borrow().repairs;
@@ -148,7 +149,7 @@ impl Node {
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))
         };
-        // The rules take a peer that the status doesn't list for a removed one, so the status supplies the members.
+        // The health rules treat a peer that the status doesn't list as removed, so take the members from the status.
         let members = report.group().into_iter().flat_map(|group| &group.members).map(|member| member.node);
         let others = members.filter(|node| *node != self.shared.identity.node);
         report.peers = others.chain(self.removal_fence().refused_peers()).take(STATUS_ROWS_MAX).map(peer).collect();
@@ -206,7 +207,8 @@ impl Node {
     }
 }
 
-// Collects the facts for the cluster's health verdict and for this node's readiness. `blockraft-health` has the rules.
+// Collects the facts for the cluster's health verdict and for this node's readiness. The rules are in the `health`
+// module of `blockraft-protocol`.
 impl Node {
     /// The cluster's health, from every member's report. Needs no quorum, and takes a few seconds at most.
     ///
@@ -380,7 +382,7 @@ fn kind_of(membership: &Membership, node: NodeId) -> MemberKind {
 
 const DISK_STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The largest chunk that IPFS tools make of a file.
+/// The largest chunk size into which IPFS tools split a file.
 const LARGE_BLOCK_BYTES: u32 = 1 << 20;
 
 const DISK_TIMEOUT: Duration = Duration::from_millis(500);

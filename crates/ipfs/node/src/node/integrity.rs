@@ -192,7 +192,7 @@ impl Node {
             let consistency = Consistency::Confirmed { at_least: position };
             self.shared.reader.look_up(consistency, CatalogReader::cluster_version).await?;
             let mut held = self.unrepairable_of_pin(pin).await?;
-            // The bytes of a stand-in are in the CID.
+            // An identity placeholder can't be lost: its bytes are in the CID.
             held.retain(|dag_node| !PinRoot::any(*dag_node).is_placeholder());
             let lost = self.lost_among(held.iter().map(|dag_node| dag_node.multihash).collect(), PIN_WAIT).await?;
             held.retain(|dag_node| lost.contains(&dag_node.multihash));
@@ -223,13 +223,13 @@ impl Node {
     /// Fails with [`PinError::Incomplete`] if a pin of `root` covers lost blocks, as far as the DAG's links are recorded.
     pub(crate) fn check_none_lost(&self, root: PinRoot, mode: PinMode) -> BoxFuture<'_, Result<(), PinError>> {
         Box::pin(async move {
-            // Each further round follows the repair of a block, which has left the list.
+            // The loop repeats only after a block was repaired and has left the scrub's list.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
                     PinMode::Direct => vec![MissingDagNode { dag_node: root.dag_node(), lack: MissingPart::Block }],
                     PinMode::Recursive => self.missing_below(root.dag_node()).await?,
                 };
-                // The bytes of a stand-in are in the CID.
+                // An identity placeholder can't be lost: its bytes are in the CID.
                 missing.retain(|it| {
                     self.is_unrepairable(&it.dag_node.multihash) && !PinRoot::any(it.dag_node).is_placeholder()
                 });
@@ -263,7 +263,7 @@ impl Node {
         })
     }
 
-    /// The lost blocks among `names`. The other members get `wait` in all to supply copies.
+    /// The lost blocks among `names`. The other members get a total of `wait` to supply copies.
     async fn lost_among(&self, mut names: Vec<Multihash>, wait: Duration) -> Result<BTreeSet<Multihash>, ReadError> {
         names.retain(|name| self.is_unrepairable(name));
         if !names.is_empty() && !wait.is_zero() {
@@ -282,7 +282,8 @@ impl Node {
         Ok(lost)
     }
 
-    /// Examines a block of the scrub's list again, because the list hears of a put or of a member's return only later.
+    /// Checks a block on the scrub's list again, because the list reflects a put or a member's return only after a
+    /// delay.
     fn is_lost(&self, name: Multihash, wait: Duration) -> BoxFuture<'_, Result<bool, ReadError>> {
         Box::pin(async move {
             let reader = &self.shared.reader;
@@ -309,7 +310,7 @@ impl Node {
 }
 
 impl Node {
-    /// Sets how often and how fast this node hashes its blocks. Before the first call, no pass is periodic.
+    /// Sets how often and how fast this node hashes its blocks. There are no periodic passes until the first call.
     pub fn set_scrub_policy(&self, policy: ScrubPolicy) {
         self.shared.reader.scrub.send_modify(|state| state.policy = policy);
     }
@@ -334,7 +335,7 @@ impl Node {
         self.shared.reader.scrub.borrow().status()
     }
 
-    /// Up to 1,024 blocks without a good copy here, for which no peer has sent one so far.
+    /// Up to 1,024 blocks that have no intact copy here, and that no peer has supplied so far.
     ///
     /// The node keeps asking. A block leaves the list soon after it is repaired, put again or deleted.
     #[must_use]
@@ -348,7 +349,7 @@ impl Node {
         self.shared.reader.scrub.borrow().kept.clone()
     }
 
-    /// Goes on where an earlier process stopped. Call this method before setting the policy.
+    /// Resumes the scrub where an earlier process stopped. Call this method before setting the policy.
     pub fn resume_scrub(&self, checkpoint: ScrubCheckpoint) {
         self.shared.reader.scrub.send_modify(|state| state.resume(checkpoint));
     }
@@ -360,7 +361,7 @@ impl Node {
         self.scrub_from(cursor)
     }
 
-    /// Goes on with a pass from the [cursor](ScrubRun::cursor) of an earlier run at this node.
+    /// Resumes a scrub pass from the [cursor](ScrubRun::cursor) of an earlier run at this node.
     pub fn scrub_from(&self, cursor: ScrubCursor) -> ScrubRun {
         ScrubRun { node: self.clone(), cursor: Some(cursor) }
     }
@@ -368,8 +369,8 @@ impl Node {
 
 // Checks of the catalog on request.
 impl Node {
-    /// Begins a comparison of all members' catalogs, in place of one under way. Writes go on meanwhile.
-    /// [`catalog_audit`](Self::catalog_audit) tells the progress and the result.
+    /// Begins a comparison of all members' catalogs, replacing any that is in progress. Writes continue meanwhile.
+    /// [`catalog_audit`](Self::catalog_audit) reports the progress and the result.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
@@ -384,7 +385,7 @@ impl Node {
         Err(WriteError::Unknown { reason: "other comparisons of the catalogs began at the same time" })
     }
 
-    /// The latest comparison of the members' catalogs, by this node's catalog. Needs no quorum.
+    /// The latest comparison of the members' catalogs, according to this node's catalog. Needs no quorum.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -395,7 +396,7 @@ impl Node {
         Ok(audit)
     }
 
-    /// The first blocks and links that this node lacks below `root`, in a graph of any size: those that aren't in its
+    /// The first blocks and links that this node lacks below `root`, in a DAG of any size: those that aren't in its
     /// catalog, and the [unrepairable blocks](Self::unrepairable_blocks).
     ///
     /// # Errors
@@ -411,7 +412,8 @@ impl Node {
         }
     }
 
-    /// Whether the reference was as expected. Uses no session, since the members' sessions may differ.
+    /// Changes an audit reference, and returns whether it had the expected value. Uses no session, since the members'
+    /// sessions may differ.
     pub(crate) async fn change_audit(&self, change: ReferenceChange) -> Result<bool, WriteError> {
         Ok(self.dag_command(DagCommand::MoveReference(change)).await?.0 == DagOutcome::ReferenceMoved)
     }
@@ -444,7 +446,7 @@ const STAT_WAIT: Duration = Duration::from_secs(1);
 /// A pin often follows the upload that repairs its blocks, perhaps at another member.
 const PIN_WAIT: Duration = Duration::from_secs(3);
 
-/// Copies that one call examines at once.
+/// The maximum number of copies that one call checks concurrently.
 const CHECKS_MAX: usize = 16;
 
 const AUDIT_ATTEMPTS_MAX: usize = 4;

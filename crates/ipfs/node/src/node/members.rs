@@ -19,7 +19,7 @@ use crate::members_error::MembersError;
 use crate::node::Node;
 
 impl Node {
-    /// The configuration in force here, to be watched.
+    /// A watch channel with the membership configuration in force on this node.
     ///
     /// It may be behind the leader's.
     #[must_use]
@@ -36,14 +36,14 @@ impl Node {
         self.removal_fence().superseded_by()
     }
 
-    /// Takes the reports of this node's removal. Only for tests.
+    /// The fence that receives reports of this node's removal. Only for tests.
     #[doc(hidden)]
     #[must_use]
     pub fn removal_fence(&self) -> &Arc<RemovalFence> {
         self.shared.requests.removal_fence()
     }
 
-    /// Adds a node as a learner: it receives the log, but isn't counted.
+    /// Adds a node as a learner: it receives the log, but doesn't count towards the quorum.
     ///
     /// Resolves when the change is committed.
     ///
@@ -59,7 +59,7 @@ impl Node {
 
     /// Makes a learner a voter.
     ///
-    /// Waits until it has caught up, for as long as a request may take.
+    /// Waits until it has caught up, for at most the request timeout.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -67,7 +67,7 @@ impl Node {
         self.reconfigure([node].into(), BTreeSet::new()).await
     }
 
-    /// Removes a member for ever.
+    /// Removes a member permanently.
     ///
     /// Any member may be removed, also this node, and also the leader, which hands over its leadership. The call
     /// fails if the member may have the last copy of a block or an IPNS key.
@@ -80,7 +80,7 @@ impl Node {
 
     /// Makes the learner `new` a voter and removes `old`, in one step.
     ///
-    /// Waits until `new` has caught up, for as long as a request may take.
+    /// Waits until `new` has caught up, for at most the request timeout.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -222,7 +222,7 @@ impl Node {
                 Err(TransferRefusal::NotAVoter(node))
             }
             Err(IneligibleReason::NotAVoter) => Err(TransferRefusal::NotAMember(node)),
-            // The status of a new leader has no progress for a few ticks.
+            // A new leader's status has no follower progress for the first few ticks.
             _ if !core.progress.contains_key(&node) => Err(TransferRefusal::Behind(node)),
             fit if fit == Err(IneligibleReason::Silent) || !is_connected(node) => Err(TransferRefusal::Down(node)),
             _ if full.contains(&node) => Err(TransferRefusal::DiskFull(node)),
@@ -271,7 +271,7 @@ impl TransferPlan for TransferAttempt<'_> {
 /// How long a removal waits for a repair or for the copy of a new key before it is refused.
 const COPY_WAIT: Duration = Duration::from_secs(2);
 
-/// How long to wait before looking again at what holds up a change.
+/// The interval between checks of whether a membership change is still blocked.
 const PAUSE: Duration = Duration::from_millis(100);
 
 #[cfg(test)]

@@ -11,9 +11,10 @@ use crate::read::read_error::ReadError;
 use crate::read_response::ReadResponse;
 
 impl Node {
-    /// The root of the mutable folders as of now; `None` before the first change.
+    /// The current MFS root; `None` before the first change.
     ///
-    /// After a further change, a collection may take the blocks of this root. [`open_mfs`](Self::open_mfs) prevents that.
+    /// After a further change, garbage collection may delete the blocks of this root. [`open_mfs`](Self::open_mfs)
+    /// prevents that.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -22,7 +23,7 @@ impl Node {
         Ok(found.value.map(|target| target.0))
     }
 
-    /// Like [`reference`](Self::reference), without a change of threads for the one record.
+    /// Like [`reference`](Self::reference), but reads the single record without switching threads.
     pub(crate) async fn target_of(
         &self,
         name: &Label,
@@ -34,7 +35,7 @@ impl Node {
         Ok(reader.response(found.position, found.value.map(|reference| reference.target)))
     }
 
-    /// The pin of the folders for a root, as this replica has it.
+    /// The MFS pin of a root, according to this replica.
     pub(crate) fn mfs_pin(&self, root: Option<&Cid>) -> Result<Option<PinId>, ReadError> {
         let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
         let found = self.shared.rows.find_pins(&root.dag_node(), PinMode::Recursive, &Label::mfs_pin());
@@ -42,14 +43,14 @@ impl Node {
         Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
     }
 
-    /// The mutable folders without an import. A change that needs one opens its own; a [draft](Mfs::draft) has no
-    /// protection from collection.
+    /// A handle to the MFS, without an import. A change that needs an import opens its own; a [draft](Mfs::draft) isn't
+    /// protected from garbage collection.
     #[must_use]
     pub fn folders(&self) -> Mfs {
         Mfs { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
     }
 
-    /// Opens an import for changes of the mutable folders.
+    /// Opens an import for MFS changes.
     ///
     /// # Errors
     /// See [`NodeMfsError`].

@@ -50,7 +50,7 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.owners(after.as_ref(), limit)).await
     }
 
-    /// Makes an owner or changes its rights, in the turn of a client's session if there is one.
+    /// Creates an owner or changes its rights, under the request id of a client's session if one is given.
     ///
     /// # Errors
     /// See [`OwnerError`].
@@ -63,7 +63,8 @@ impl Node {
         if update.grant.len().max(update.revoke.len()) > GRANTS_MAX {
             return Err(OwnerError::Rights);
         }
-        // A token may have been made during the removal of an earlier owner, or by a call that has just made this one.
+        // A token may have been created while an earlier owner of this name was being removed, or by a call that has
+        // just created this owner.
         if self.is_new(&owner).await?
             && let Some(name) = self.token_of(&owner).await?
             && self.is_new(&owner).await?

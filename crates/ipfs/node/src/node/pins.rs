@@ -48,7 +48,7 @@ impl Node {
 impl Node {
     /// Records the links of a block, which a recursive [pin](Self::pin_set) follows.
     ///
-    /// The first record stands as long as the block is visible. Raw blocks need no record. The links aren't compared
+    /// The first record is kept as long as the block is visible. Raw blocks need no record. The links aren't compared
     /// with the block's bytes: the caller decodes the block, and is trusted.
     ///
     /// # Errors
@@ -80,7 +80,7 @@ impl Node {
         done.dag.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
     }
 
-    /// Lets a pin take hold of its blocks, for about `time_max` and one step at least.
+    /// Advances a pin, so that it holds more of its blocks. Works for about `time_max`, and takes at least one step.
     ///
     /// Missing links are read from the blocks and recorded.
     ///
@@ -109,7 +109,8 @@ impl Node {
                         return Ok(PinProgress::Complete { position });
                     }
                     DagOutcome::PinGoesOn { wanted } => {
-                        // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
+                        // Record the links that the next step needs. Otherwise one step per thousand DAG nodes would be
+                        // wasted, until the pin is stuck again.
                         let next = self.shared.reader.lacking_next(pin, position.index).await?;
                         self.record_below(unread(&next), Instant::now() + READ_TIME_MAX).await?;
                         wanted
@@ -153,11 +154,11 @@ impl Node {
                 break;
             }
         }
-        // Without anything missing, the last parts have come since the step.
+        // If nothing is missing, the last blocks and links have arrived since the step.
         if has_read || missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
     }
 
-    /// Begins to give back all blocks of a pin, and goes on for about `time_max`.
+    /// Starts releasing all blocks of a pin, and works on that for about `time_max`.
     ///
     /// The leader finishes a release that takes longer.
     ///
@@ -194,9 +195,9 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.gradual_pin(&pin)).await
     }
 
-    /// Lists the missing blocks and links that keep a gradual pin from its completion.
+    /// Lists the missing blocks and links that keep a gradual pin from completing.
     ///
-    /// A pin with vertices ahead may lack more than it knows.
+    /// If the pin hasn't visited all DAG nodes yet, more may be missing than is listed.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -241,8 +242,8 @@ impl Node {
 }
 
 impl Node {
-    /// Changes the expiry, metadata or owner of a pin of `owner`, with an operator's rights. Extent, name and spelling of
-    /// `options` select the pin. Tells whether there is such a pin.
+    /// Changes the expiry, metadata or owner of a pin of `owner`, with an operator's rights. The extent, name and CID
+    /// version in `options` select the pin. Returns whether there is such a pin.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -284,8 +285,8 @@ impl Node {
 }
 
 impl Node {
-    /// Takes the steps of those pins that are being released as of `position`, for a moment. The leader does the rest,
-    /// also after a failure. Returns the position of the last step.
+    /// Briefly advances the release of those `pins` that are being released as of `position`. The leader does the rest,
+    /// even after a failure. Returns the position of the last step.
     pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
         let steps = async {
             for pin in pins {
@@ -304,7 +305,7 @@ impl Node {
     }
 }
 
-// The size of a pin that shares subgraphs with other pins.
+// The size of a pin that shares sub-DAGs with other pins.
 //
 // A pin that skipped sub-DAGs doesn't know its size, so a node computes it from the difference to a similar pin. If
 // that takes over two seconds, the request returns with a provisional size, and the leader finishes the work.
@@ -323,7 +324,7 @@ impl Node {
             let Some(size) = size else { return Ok::<_, PinError>(position) };
             Ok(self.dag_command(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
         };
-        // The pin holds its blocks in any case, and the leader measures what is left.
+        // The pin holds its blocks either way, and the leader finishes the measurement.
         measured.await.unwrap_or_else(|error| {
             debug!(%pin, error = &error as &dyn core::error::Error, "pin_not_measured");
             position
@@ -333,7 +334,7 @@ impl Node {
 
 // Walks down a stored DAG and records its links in batches, without waiting for a commit at each level.
 impl Node {
-    /// Records the links of `wanted` and of the blocks below, until `deadline`, but of one block at least. Returns the
+    /// Records the links of `wanted` and of the blocks below, until `deadline`, but for at least one block. Returns the
     /// position of the last record. This replica must have applied the puts of `wanted`.
     ///
     /// Blocks below `wanted` are only read ahead: the walk may skip them, and their errors just end it. The pin asks for
@@ -364,7 +365,8 @@ impl Node {
         })
     }
 
-    /// The links of a block, and the position of their record if they are too wide to wait for a batch.
+    /// The links of a block. If there are too many to wait for a batch, they are recorded at once, and the record's
+    /// position is returned too.
     async fn links_for_batch(&self, dag_node: DagNodeId) -> Result<Option<(DagLinks, Option<Position>)>, PinError> {
         // A confirmed read would renew each old block with its own log entry. `LinkWalk::record` renews a batch at once.
         let Some((links, wide)) = self.read_links(dag_node, Consistency::Local).await? else { return Ok(None) };
@@ -387,7 +389,7 @@ impl Node {
         dag_node: DagNodeId,
         consistency: Consistency,
     ) -> Result<Option<(DagLinks, Option<SemaphorePermit<'_>>)>, PinError> {
-        // The blocks and wide links of all requests together take a bounded part of the memory.
+        // Limit the memory that the blocks and large link lists of all requests use together.
         let permit = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
         let Some(block) = self.get(dag_node.multihash, consistency).await?.value else { return Ok(None) };
         let links = if block.bytes().len() <= DECODED_HERE_BYTES_MAX {
@@ -406,9 +408,9 @@ struct LinkWalk<'a> {
     node: &'a Node,
     deadline: Instant,
     wanted: BTreeSet<DagNodeId>,
-    /// A stack, since a depth-first walk keeps fewer vertices waiting.
+    /// A stack, since a depth-first walk keeps fewer DAG nodes waiting.
     ahead: Vec<DagNodeId>,
-    /// Recent vertices, whose records this replica may not have yet.
+    /// Recently visited DAG nodes, whose records this replica may not have yet.
     met: HashSet<DagNodeId>,
     has_read: bool,
     has_failed: bool,
@@ -513,7 +515,7 @@ impl LinkWalk<'_> {
         self.node.shared.rows.unlinked(dag_nodes).map_err(storage)
     }
 
-    /// Ends the walk at an error, and returns only the errors of wanted vertices.
+    /// Ends the walk on an error, and returns the error only if it concerns a wanted DAG node.
     fn check<T>(&mut self, dag_node: DagNodeId, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
         self.has_failed |= result.is_err();
         result.or_else(|error| if self.wanted.contains(&dag_node) { Err(error) } else { Ok(None) })
@@ -533,20 +535,20 @@ fn recorded_at(dag_node: DagNodeId, linked: Result<Written, LinkError>) -> Resul
     }
 }
 
-/// How long links are read between two steps, so that a collector and the leader see the pin get on.
+/// How long links are read between two steps, so that the garbage collector and the leader see the pin make progress.
 const READ_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// How long the answer waits for the size of a complete pin.
+/// How long the response waits for the size of a complete pin.
 const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Only longer blocks are worth a switch to a blocking thread.
 const DECODED_HERE_BYTES_MAX: usize = 8 << 10;
 
-/// A batch is full with so many blocks, or so many links. Other writes wait while its entry is applied.
+/// A batch is full at this many blocks, or this many links. Other writes wait while its entry is applied.
 const BATCH_BLOCKS_MAX: usize = 512;
 const BATCH_LINKS_MAX: usize = 10_000;
 
-/// The limit for a walk's waiting vertices, and for those that it remembers.
+/// The maximum number of DAG nodes that a walk keeps queued, and that it remembers as visited.
 const DAG_NODES_MAX: usize = 1 << 14;
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.reference(&name)).await
     }
 
-    /// Lists the references whose names begin with `prefix`, from the first name behind `after`.
+    /// Lists the references whose names begin with `prefix`, from the first name after `after`.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -89,7 +89,7 @@ impl Node {
         let may_keep_versions = change.name.version_pin().is_some();
         let command = RequestCommand::ChangeReference(change);
         let (outcome, position) = if may_keep_versions {
-            // A version takes its time from the author.
+            // A version's timestamp comes from the command's author.
             Box::pin(self.request_by(CommandAuthor::new(None, self.cluster_time().now()), request_id, command)).await?
         } else {
             self.request(request_id, command).await?
@@ -102,7 +102,7 @@ impl Node {
         }
     }
 
-    /// Ends an import and changes a reference if a pin is complete: all of it or nothing. Returns the position.
+    /// Atomically ends an import and changes a reference, provided that a pin is complete. Returns the position.
     ///
     /// # Errors
     /// See [`PublishError`].
@@ -155,8 +155,8 @@ impl Node {
         self.with_site_mark(&name, keeping).await?
     }
 
-    /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The leader
-    /// also drops the marks of former members. Names that can't keep versions are passed over.
+    /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The
+    /// leader also drops the marks of former members. Names that can't keep versions are skipped.
     ///
     /// # Errors
     /// See [`PinError`]. The call may be repeated after any error.
@@ -207,7 +207,8 @@ impl Node {
 // A node does this after each change of a reference. Before it deletes blocks, it also looks for references that were
 // missed: those of an earlier release or of a restored backup, and those whose node stopped in between.
 impl Node {
-    /// Follows a command that has changed a reference. If this fails, the next deletion of blocks repeats it.
+    /// Runs after a command that changed a reference, and pins the new target. If this fails, the next block deletion
+    /// repeats it.
     pub(crate) fn hold_changed_reference(&self, command: RequestCommand) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
@@ -221,9 +222,9 @@ impl Node {
         })
     }
 
-    /// Waits until deleting these blocks can't take the content of a reference.
+    /// Waits until deleting these blocks can't remove the content of a reference.
     ///
-    /// The pin of a large target fills for longer than a request works on it, so this obeys the same guard as GC.
+    /// Pinning a large target takes longer than a request works on it, so this uses the same guard as GC.
     pub(crate) fn prepare_deletion<'a>(&'a self, names: &'a [Multihash]) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
             let reader = &self.shared.reader;
@@ -235,7 +236,7 @@ impl Node {
             self.hold_all_references().await?;
             while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
                 if Instant::now() >= deadline {
-                    // Clients of every release retry later after this obstacle.
+                    // Clients of every release retry later when they get this reason.
                     let reason = NotProposedReason::Overloaded;
                     return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
                 }
@@ -342,7 +343,7 @@ impl Node {
 // The time is a second write, to the `Label::times_reference`. Every release replicates, compares and backs up such a
 // reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
 impl Node {
-    /// Follows a command that has changed a reference at `position`, or earlier if the command was a repetition.
+    /// Records the time after a command that changed a reference at `position`, or earlier if the command was a retry.
     pub(crate) fn record_reference_time(&self, command: RequestCommand, position: Position) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
@@ -430,7 +431,7 @@ impl Node {
         self.shared.reader.read_aside(move |rows| find_tenant_version(rows, &name, root)).await
     }
 
-    /// Gives the mover a pin that the move makes the version, and moves the reference.
+    /// Sets a pin for the move's author, and moves the reference, which turns that pin into the new version.
     fn move_with_new_version<'a>(
         &'a self,
         step: &'a ReferenceMove,
@@ -444,7 +445,8 @@ impl Node {
                 self.pin_set().expiring(Some(self.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
             staging.owner.clone_from(&mover.owner);
             let options = PinOptions::default().named(step.version.as_str());
-            // A refusal, such as that of a full quota, stops no rollback: the catalog then adds a version without an owner.
+            // A refusal, such as a full quota, doesn't prevent the rollback: the catalog then adds a version without an
+            // owner.
             if let Err(PinError::Write(_) | PinError::Read(_)) = staging.add(&step.target, &options).await {
                 return Err(self.unwritten());
             }
@@ -482,7 +484,7 @@ fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Op
     Ok((names, page.next.max(after_reserved().filter(|_| skips_reserved))))
 }
 
-/// A name that sorts after those of the program's own references.
+/// A name that sorts after all of blockraft's reserved reference names.
 fn after_reserved() -> Option<Label> {
     Label::new(format!("{}{}", Reserved::NAMESPACE, char::MAX)).ok()
 }
@@ -492,7 +494,8 @@ fn is_self_contained(target: &Cid) -> bool {
     target.multihash().is_none() && target.codec() == Codec::RAW
 }
 
-/// A page of references without the records of times, which would double a user's list, unless `prefix` names them.
+/// A page of references without the timestamp references, which would double the length of a user's list, unless
+/// `prefix` selects them.
 fn list_without_times(
     rows: &CatalogReader<Arc<dyn Table>>,
     prefix: &str,
@@ -521,7 +524,7 @@ fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&ReferenceTar
     })
 }
 
-/// A target of a reference that belongs to a tenant that may still move the reference.
+/// A version of a reference, owned by a tenant that is still allowed to move the reference.
 pub(crate) struct TenantVersion {
     tenant: Owner,
     /// Whether the reference still keeps the tenant's version pin.
@@ -593,7 +596,7 @@ fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result
     Ok(is_granted.then_some(tenant))
 }
 
-/// The server in the temporary mark. No member has this id.
+/// The node id in the temporary site mark. No member has this id.
 pub(crate) const NO_MEMBER: NodeId = NodeId(0);
 
 /// The ordinary pin for the target of a reference whose name is too long for versions.
@@ -603,7 +606,7 @@ const LONG_NAME_PIN: &str = "blockraft/long-ref";
 const HOLD_TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: u32 = 8;
 
-/// How long a request works on the pin of a target, about.
+/// Roughly how long a request works on pinning a reference's target.
 const FILL_TIME: Duration = Duration::from_secs(1);
 
 /// How long a deletion waits before it asks the guard again.

@@ -23,8 +23,8 @@ use crate::swarm::traits::Swarm;
 impl Node {
     /// Makes `swarm` the node's peer on the IPFS network, for as long as the caller keeps the swarm.
     ///
-    /// The returned future runs the node's fetches until the node stops. Fetches hash and decode, so give the future a
-    /// runtime beside that of the node.
+    /// The returned future runs the node's fetches until the node stops. Fetches hash and decode, so run the future on
+    /// a different runtime than the node.
     pub fn attach_swarm(&self, swarm: &Arc<dyn Swarm>, config: &SwarmConfig) -> impl Future<Output = ()> + use<> {
         *self.shared.swarm.swarm.lock() = Some((Arc::downgrade(swarm), config.clone()));
         let node = self.clone();
@@ -48,7 +48,7 @@ impl Node {
         self.shared.swarm.swarm.lock().as_ref()?.0.upgrade()
     }
 
-    /// Whether pins that are ordered through this node fetch their blocks.
+    /// Whether pin requests submitted through this node fetch their blocks from the IPFS network.
     #[must_use]
     pub fn fetches(&self) -> bool {
         self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && swarm.strong_count() > 0)
@@ -100,7 +100,7 @@ impl Node {
         self.shared.swarm.key_request_router.serve()
     }
 
-    /// Responds to a request, unless the caller is no member.
+    /// Responds to a request, unless the caller isn't a member.
     #[doc(hidden)]
     pub fn respond_with_keys(&self, KeyCaller(peer, number): KeyCaller, response: KeyResponse) {
         if self.memberships().borrow().membership.incarnation(peer).is_some() {

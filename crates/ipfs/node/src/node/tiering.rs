@@ -31,9 +31,9 @@ impl Node {
         self.shared.reader.bucket.set_opener(opener);
     }
 
-    /// Sets when blocks are packed and evicted, and how long packs and checkpoints stay.
+    /// Sets when blocks are packed and evicted, and how long packs and checkpoints are kept.
     ///
-    /// `local_bytes` only steers evictions. For a hard bound, the block store has to refuse puts.
+    /// `local_bytes` only steers evictions. For a hard limit, the block store has to refuse puts.
     pub fn set_cold_policy(&self, policy: ColdPolicy) {
         *self.shared.reader.bucket.policy.lock() = policy;
     }
@@ -120,7 +120,7 @@ impl Node {
         })
     }
 
-    /// A request that repeats a cancelled one continues its wait, so a client with a short timeout gets through too.
+    /// A retry of a cancelled request continues the earlier wait, so a client with a short timeout succeeds too.
     fn refuse_running_members<'a>(&'a self, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             if tier.former.is_empty() {
@@ -240,7 +240,7 @@ impl Node {
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
-            // The check of a large copy outlasts a request, so a repetition waits for the same answers.
+            // Checking a large copy takes longer than the request timeout, so a retry waits for the same responses.
             let is_same =
                 |it: BucketTier| it.address == address && accepts_loss == (BucketPrefix::lossy_move_id(it.id) == it.id);
             let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
@@ -279,7 +279,7 @@ impl Node {
         Ok(BucketPrefix::lossy_move_id(random()))
     }
 
-    /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure stops nothing.
+    /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure is ignored.
     fn update_move_notice(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let update = async {
@@ -321,7 +321,8 @@ impl Node {
 
 // The status of the bucket, as one node sees it.
 impl Node {
-    /// The status of the bucket by this node's catalog, without a read index and without a request to the bucket.
+    /// The status of the bucket according to this node's catalog, without a read index and without a request to the
+    /// bucket.
     #[must_use]
     pub fn bucket_status(&self) -> BucketStatus {
         let (bucket, mut status) = (&self.shared.reader.bucket, BucketStatus::default());
@@ -352,7 +353,7 @@ impl Node {
             BucketMember::new(node, tier.is_ready(node), failure.map(String::from))
         };
         status.members = self.memberships().borrow().membership.members().map(member).collect();
-        // Blocks from before the attachment count before they are queued.
+        // Blocks from before the bucket was attached are counted even if they aren't queued yet.
         let all = self.shared.rows.state();
         status.backlog_blocks = all.blocks.saturating_sub(tier.packed.blocks);
         status.backlog_bytes = all.bytes.saturating_sub(tier.packed.bytes);
@@ -361,7 +362,7 @@ impl Node {
     }
 }
 
-// What a front end needs to serve cold blocks: read-ahead, and whether another node would serve them better.
+// Support for front ends that serve cold blocks: read-ahead, and whether another node would serve them better.
 //
 // The gateway and the RPC read files in groups of 16 blocks. After the first group, they read ahead by up to 64 blocks
 // of the requested range. Read-ahead ends with the request, and is suspended while GETs are queued or slow.
@@ -372,8 +373,8 @@ impl Node {
 //
 // A node without `local_bytes` that can't open the bucket stays ready until a cold read fails.
 impl Node {
-    /// Announces blocks that the caller will read soon. Those without a local copy are fetched from the bucket, if link
-    /// and memory have room. Dropping the result ends the requests and frees the bytes.
+    /// Announces blocks that the caller will read soon. Those without a local copy are fetched from the bucket, if
+    /// there is spare bandwidth and memory. Dropping the result ends the requests and frees the bytes.
     #[must_use]
     pub fn read_ahead(&self, multihashes: &[Multihash]) -> Option<Box<dyn Send>> {
         if self.shared.reader.bucket.traffic.lock().cold_reads == 0 {
@@ -403,7 +404,8 @@ impl Node {
         self.shared.writer.fence.is_replaced().await
     }
 
-    /// Whether this node needs the bucket for reads and can't open it, while at least half of the voters report no trouble.
+    /// Whether this node needs the bucket for reads and can't open it, while at least half of the voters report no
+    /// bucket problem.
     ///
     /// False once an outage has reached all members: no other node would serve more.
     #[must_use]
@@ -414,7 +416,7 @@ impl Node {
         let status = self.bucket_status();
         let membership = self.memberships().borrow().membership.clone();
         let needs_it = status.cold_blocks > 0 && (status.local_bytes_max.is_some() || status.traffic.failed_reads > 0);
-        // Without its own report, every member could take itself for the only one.
+        // Before reporting its own problem, each member could conclude that it is the only one affected.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
         let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
         let healthy = voters.clone().filter(|member| member.trouble.is_none()).count();
@@ -428,10 +430,11 @@ impl Node {
 // fails if the bucket is down, the backlog is too large, a move has paused uploads, or the quorum broke early. The
 // writes are then still on the members' disks.
 impl Node {
-    /// Waits up to `time_limit` until the cluster's bucket has all writes, and tells whether it has. True without a bucket.
+    /// Waits up to `time_limit` until the cluster's bucket has all writes, and returns whether it does. True without a
+    /// bucket.
     ///
-    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all
-    /// members, for a while, if their quorum ends with this node.
+    /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all members,
+    /// for a while, if stopping this node breaks the quorum.
     pub async fn save_to_bucket(&self, time_limit: Duration) -> bool {
         // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
         self.shared.tasks.allow_ends();
@@ -441,20 +444,21 @@ impl Node {
         if self.superseded_by().is_some() {
             return false;
         }
-        // Without a quorum, these timeouts pass in full: one for the notice and three for reads. They must fit together.
+        // Without a quorum, all these timeouts elapse in full: one for the notice and three for reads. Their sum must
+        // fit in the time limit.
         let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(time_limit / 3));
         let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(time_limit / 6));
         let saving = async {
             if self.is_replaced().await {
                 return false;
             }
-            // The node takes writes during the first point, which may have a long queue to pack. But those writes
-            // need most of the time for a point of their own.
+            // The node still accepts writes during the first restore point, which may have a long queue to pack. Leave
+            // most of the time for a second restore point that covers those writes.
             drop(timeout(time_limit / 5, self.await_point(quorum_timeout)).await);
             self.shared.writer.close_admission();
             record_stop(&self.shared.writer, &self.shared.reader, notice_timeout).await;
             self.await_point(quorum_timeout).await;
-            // For the writes that were under way.
+            // Wait for a restore point that includes the writes that were in flight.
             self.await_point(quorum_timeout).await;
             true
         };
@@ -469,7 +473,7 @@ impl Node {
     async fn await_point(&self, quorum_timeout: Duration) {
         let reader = &self.shared.reader;
         let writer = &self.shared.writer;
-        // The last members of a cluster have no quorum, and go by their own catalogs.
+        // The last members of a stopping cluster have no quorum, and rely on their own catalogs.
         drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
         let Some(BucketTier { id, changed, .. }) = self.attached_tier() else { return };
         let saved = async {
@@ -505,7 +509,7 @@ enum ObjectLossPolicy {
     Accepted,
 }
 
-/// A few packs with live blocks; none only if there are none.
+/// A few packs with live blocks. Empty only if there is no such pack.
 fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, RowError> {
     let mut after = CommandPosition::ZERO;
     loop {
@@ -542,14 +546,14 @@ fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
 
 const REPORTS_PAUSE: Duration = Duration::from_millis(20);
 
-/// Members look for a call every 300 beats.
+/// How many beats to wait for responses to a call. Members check for a call every 300 beats.
 const CALL_BEATS: u32 = 450;
 const CALL_CHECK_BEATS: u32 = 10;
 
 const RESTORE_POINT_ADVICE: &str =
     "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
 
-/// For a voter whose peers have crashed.
+/// The timeout for recording the stop notice, which matters for a voter whose peers have crashed.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);

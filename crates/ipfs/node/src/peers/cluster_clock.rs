@@ -31,7 +31,8 @@ pub(crate) struct ClusterClock {
     memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
     started: Instant,
-    /// What each peer's clock showed at `started`. A member that is down keeps its entry, and can still break a tie.
+    /// Each peer's wall clock time at the instant `started`. A member that is down keeps its entry, and can still break
+    /// a tie.
     peers: Mutex<BTreeMap<NodeId, u64>>,
 }
 
@@ -44,7 +45,7 @@ impl ClusterClock {
         Self { node, memberships, transport, started: Instant::now(), peers: Mutex::default() }
     }
 
-    /// The time of the majority, or else of this node's clock.
+    /// The majority's time, or this node's clock if that isn't known.
     pub(crate) fn time(&self) -> ClusterTime {
         self.majority_time().unwrap_or_else(|| ClusterTime::of_clock(Duration::from_millis(own_time())))
     }

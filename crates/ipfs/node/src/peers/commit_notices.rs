@@ -1,4 +1,4 @@
-//! An outbox that lets the next entry [announce a commit](NoticePacer).
+//! An outbox that delays commit notices, so that the next entry can [announce the commit](NoticePacer) instead.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(crate) struct CommitNotices<O> {
     /// Locked while a message is sent, so that a peer's messages keep their order.
     notices: Mutex<NoticePacer>,
     started: Instant,
-    /// Tells the task of a held notice.
+    /// Wakes the background task when a notice is held back.
     held: mpsc::Sender<()>,
 }
 
@@ -41,7 +41,7 @@ impl<O: Outbox> CommitNotices<O> {
         notices
     }
 
-    /// Sends the notices that were held at the last call. Returns whether others remain.
+    /// Sends the notices that were already held at the previous call. Returns whether others remain.
     fn send_overdue(&self) -> bool {
         self.notices.lock().take_overdue(|notice| self.release(notice))
     }

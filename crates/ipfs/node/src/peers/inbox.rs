@@ -42,8 +42,8 @@ pub(crate) struct PeerInbox {
     pub(crate) key_request_router: Arc<KeyRequestRouter>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
-    /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
-    /// for bytes has to bound the number of inputs.
+    /// The minimum number of bytes counted for each input in a batch. The consensus loop's queue treats a batch as one
+    /// message, so its byte limit has to limit the number of inputs.
     pub(crate) input_bytes_min: usize,
 }
 
@@ -76,7 +76,7 @@ impl PeerInbox {
         }
     }
 
-    /// Hands messages to the data plane, which asks again for what was dropped.
+    /// Passes messages to the data plane. They may be dropped, in which case the data plane asks again.
     fn exchange(&self, from: NodeId, bytes: Bytes) -> Result<(), frame::DecodeError> {
         if let Some(message) = exchange_frame::decode_clock(&bytes)? {
             self.clock.receive(from, message);
@@ -96,7 +96,7 @@ impl PeerInbox {
         Ok(())
     }
 
-    /// Hands a payload to the data plane. Waits for room, so that no further transfer is read meanwhile.
+    /// Hands a payload to the data plane. Waits for queue capacity, so that no further transfer is read meanwhile.
     async fn arrived(&self, from: NodeId, header: BulkHeader, payload: VouchedBlock) {
         let bytes = payload.bytes().len();
         let _ = self.driver.gate_payload(ExchangeInput::Arrived { from, header, payload }.into(), bytes).await;
@@ -157,7 +157,7 @@ impl PeerInbox {
             }
         } else {
             let said = blocks.iter().map(|packed| (packed.name, bytes_of(packed))).collect();
-            // Without an answer the runtime is shutting down.
+            // There is no result if the runtime is shutting down.
             let Some(verified) = self.verifier.verify(said).await else { return };
             for (packed, block) in blocks.iter().zip(verified) {
                 match block {
@@ -190,7 +190,7 @@ impl PeerInbox {
         let length = body.len();
         if let Some(checksum) = checksum.filter(|_| self.keeps_checksums) {
             let receive = move || VouchedBlock::receive(name, body, checksum);
-            // Without an answer the runtime is shutting down.
+            // There is no result if the runtime is shutting down.
             let received = if length < APART_BYTES_MIN {
                 receive()
             } else {
@@ -205,7 +205,7 @@ impl PeerInbox {
             }
             return;
         }
-        // Without an answer the runtime is shutting down.
+        // There is no result if the runtime is shutting down.
         let Some(verified) = self.verifier.verify(vec![(name, body)]).await.and_then(|mut verified| verified.pop())
         else {
             return;
@@ -219,5 +219,6 @@ impl PeerInbox {
     }
 }
 
-/// From this length on, a checksum takes some hundred microseconds, too long for a task with heartbeats.
+/// From this length on, a checksum takes several hundred microseconds, too long for a thread that also sends
+/// heartbeats.
 const APART_BYTES_MIN: usize = 4 << 20;

@@ -22,7 +22,7 @@ use crate::peers::stop_gate::{self, StopGate};
 pub(crate) struct BatchProposer {
     pub(crate) requests: NodeRequests,
     pub(crate) decoded: Arc<DecodedBodies>,
-    /// Gone with the node: tasks that end a moment later must not hold the catalog.
+    /// Weak, so that tasks that exit shortly after the node don't keep the catalog open.
     rows: Weak<TieringCatalog>,
     stop_gate: StopGate,
 }
@@ -38,14 +38,14 @@ impl BatchProposer {
         version.is_some_and(|version| version.value == ClusterVersion::NEWEST)
     }
 
-    /// The fate of writes while the [gate](StopGate) is closed.
+    /// The outcome of writes while the [gate](StopGate) is closed.
     pub(crate) fn refusal_before_stop(&self) -> Option<BatchOutcome> {
         let is_closed = self.stop_gate.is_closed(&*self.rows.upgrade()?, self.requests.driver());
         is_closed.then_some(BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None })
     }
 
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `permit` is released when the batch
-    /// no longer stands in the way of others. `inlined` are the blocks in the body, which this node has hashed.
+    /// no longer holds up other batches. `inlined` are the blocks in the body, which this node has hashed.
     pub(crate) async fn commit(
         &self,
         body: Bytes,
@@ -67,7 +67,7 @@ impl BatchProposer {
         }
     }
 
-    /// Proposes the batch of another node, and answers.
+    /// Proposes a batch that another node forwarded, and responds to that node.
     pub(crate) async fn serve(self: Arc<Self>, mut forwarded: Forwarded) {
         let role = *self.requests.driver().roles().borrow();
         let commands = core::mem::take(&mut forwarded.commands);
@@ -86,7 +86,7 @@ impl BatchProposer {
             return refusal;
         }
         match BatchOutcome::of_proposal(self.requests.driver().propose_in(term, body).await) {
-            // The entry may follow the one that closed the gate.
+            // The entry may have been committed after the one that closed the stop gate.
             BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
                 BatchOutcome::Unknown { reason: "the cluster began to stop during the write" }
             }

@@ -1,7 +1,7 @@
 //! Watches the replication lag of the members while this node leads.
 //!
-//! The data plane measures the debts. A warning is traced once when too few voters are close to the end of the log for
-//! one to fail, and the all-clear once when enough are close again.
+//! The data plane measures the lag. One warning is logged when too few voters are up to date to tolerate a failure, and
+//! one message when enough have caught up again.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 use crate::driver::NodeDriver;
 
-/// Looks until the driver has stopped.
+/// Checks the replication lag periodically until the driver has stopped.
 pub(crate) async fn watch_lag(
     driver: NodeDriver,
     rows: CatalogReader<Arc<dyn Table>>,
@@ -54,12 +54,13 @@ fn measure(core: &CoreStatus, state_bytes: u64) -> Option<LagInputs> {
     Some(LagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
 }
 
-/// Reports a change after it has lasted: a newly elected leader has yet to hear how far the others are.
+/// Reports a change only after it has persisted, because a newly elected leader doesn't know its followers' progress
+/// yet.
 #[derive(Debug, Default)]
 struct LagReport {
-    /// Whether the last report said that too few voters are close.
+    /// Whether the last report said that too few voters are up to date.
     is_reported_short: bool,
-    /// Successive looks that contradict the last report.
+    /// The number of consecutive checks that contradict the last report.
     looks: u32,
 }
 
@@ -72,7 +73,7 @@ enum ReserveChange {
 impl LagReport {
     fn observe(&mut self, seen: Option<&QuorumReserve>) -> Option<ReserveChange> {
         let Some(seen) = seen else {
-            // Another member leads, or the debts are not measured yet.
+            // Another member is the leader, or the lag hasn't been measured yet.
             *self = Self::default();
             return None;
         };
@@ -86,10 +87,10 @@ impl LagReport {
     }
 }
 
-/// Between two looks.
+/// The interval between two lag checks.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
 
-/// Successive looks that must agree before a report.
+/// The number of consecutive checks that must agree before a report.
 const LOOKS_MIN: u32 = 3;
 
 #[cfg(test)]

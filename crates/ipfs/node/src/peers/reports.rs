@@ -24,7 +24,7 @@ type ResponseSender = mpsc::Sender<(NodeId, MemberReport)>;
 /// The member that asks, and the number of its round.
 pub(crate) type ReportRequest = (NodeId, u64);
 
-/// A request, or with a report its response.
+/// A request for a health report, or the response if it contains a report.
 #[derive(Serialize, Deserialize)]
 struct ReportFrame<R> {
     mark: u8,
@@ -63,13 +63,13 @@ impl ReportRouter {
     }
 }
 
-/// Writes a request, or with a report its response.
+/// Encodes a request, or a response if `report` is given.
 pub(crate) fn encode(round: u64, report: Option<&MemberReport>) -> Result<Bytes, EncodeError> {
     let header = ReportFrame { mark: REPORT_MARK, round, report };
     frame::encode(FrameKind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-/// Each member has one round at a time.
+/// The maximum number of queued report requests. Each member runs only one round at a time.
 pub(crate) const REQUESTS_MAX: usize = 64;
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Refuses writes that no restore point could save: the voters that stop take the quorum with them.
+//! Refuses writes once the stopping voters are about to break the quorum, because no restore point could include those
+//! writes.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::driver::NodeDriver;
 
-/// The time since which this node knows that the quorum ends.
+/// The instant at which this node learned that stopping voters will break the quorum.
 #[derive(Debug, Default)]
 pub(crate) struct StopGate(Mutex<Option<Instant>>);
 
@@ -38,7 +39,7 @@ pub(crate) fn history(rows: &TieringCatalog) -> Option<RestorePointHistory> {
     rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached && !tier.is_moving())?.history
 }
 
-/// Whether the voters that haven't announced their stop are too few.
+/// Whether too few voters remain for a quorum, not counting those that have announced their stop.
 pub(crate) fn ends_quorum(history: &RestorePointHistory, driver: &NodeDriver) -> bool {
     let ends = |half: &BTreeMap<NodeId, Incarnation>| {
         !half.is_empty() && half.len() <= 2 * half.keys().filter(|node| history.is_stopping(**node)).count()
@@ -48,5 +49,6 @@ pub(crate) fn ends_quorum(history: &RestorePointHistory, driver: &NodeDriver) ->
     ends(&in_force.membership.voters) || ends(&in_force.membership.outgoing)
 }
 
-/// Longer than a stop. A voter may fail to record its return, as on a full disk.
+/// The maximum time that the gate stays closed, which is longer than a stop takes. A voter may fail to record that it
+/// is back, for example on a full disk.
 const CLOSED_MAX: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! Performs the steps of a request for a pin, and of a removal.
+//! Performs the steps of setting and removing a pin.
 
 use core::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::pins::pin_set::{PinSet, Pinning};
 use crate::read_response::{ReadResponse, Written};
 
 impl PinSet {
-    /// Follows a [`PinMachine`] until its answer.
+    /// Drives a [`PinMachine`] until it returns an outcome.
     pub(crate) fn attempt_pin(
         &self,
         request_id: Option<RequestId>,
@@ -94,7 +94,7 @@ impl PinSet {
         Ok(pins.iter().any(|pin| pin.extent == extent_of(request.mode)))
     }
 
-    /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.
+    /// Removes pins with one command. `known` are the pins that matched beforehand; their blocks are released at once.
     pub(crate) async fn remove_pins(
         &self,
         request_id: Option<RequestId>,
@@ -123,5 +123,5 @@ pub(crate) fn refusal(outcome: DagOutcome) -> PinError {
     }
 }
 
-/// Longer than the check waits for a repair.
+/// The timeout of the first check for lost blocks. Longer than that check waits for a repair.
 const FIRST_CHECK_TIME_MAX: Duration = Duration::from_secs(4);

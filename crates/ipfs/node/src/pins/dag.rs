@@ -29,14 +29,14 @@ pub enum LinkError {
     Write(#[from] WriteError),
 }
 
-/// Why a pin was not set, or not taken away.
+/// Why a pin was not set or not removed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PinError {
-    /// Part of the graph is missing, so no block was pinned.
+    /// Part of the DAG is missing, so no block was pinned.
     #[error("{} of the blocks to be pinned, or their links, are missing at {position}", missing.len())]
     Incomplete {
-        /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they came in the
+        /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they arrived in the
         /// meantime.
         missing: Vec<MissingDagNode>,
         /// The position as of which the parts are missing.
@@ -71,10 +71,10 @@ pub enum PinError {
     /// The write isn't known to have happened.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// The pins, or the missing parts of the graph, couldn't be read.
+    /// The pins, or the missing parts of the DAG, couldn't be read.
     #[error("reading the pins or the DAG")]
     Read(#[from] ReadError),
-    /// The request concerns direct pins, and its options forbid that beside a recursive pin.
+    /// The request concerns a direct pin, and its options forbid that while the root is pinned recursively.
     #[error("the root is pinned recursively")]
     PinnedRecursively,
     /// No pin was removed, since the successor has no complete recursive pin.
@@ -89,7 +89,7 @@ pub enum PinError {
     /// The name or the metadata is too long, or uses a reserved key.
     #[error("{reason}")]
     Options {
-        /// The broken limit.
+        /// The limit that was exceeded.
         reason: String,
     },
     /// The import around an upload wasn't opened.
@@ -109,13 +109,13 @@ pub enum PinError {
 }
 
 impl PinError {
-    /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
+    /// Whether the DAG can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
     #[must_use]
     pub const fn is_unfit(&self) -> bool {
         matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
     }
 
-    /// The error of a request whose first command is committed. The leader may complete the pin later.
+    /// Converts an error for a request whose first command is already committed. The leader may complete the pin later.
     pub(crate) fn after_first_step(self) -> Self {
         const BUCKET: &str = "the request started, and resumes once the bucket works: run `blockraft bucket status`";
         match self {
@@ -147,7 +147,7 @@ pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
 /// Limit for the list of missing blocks and links.
 pub(crate) const MISSING_MAX: usize = 1_000;
 
-/// How long a request gives the blocks of a gradual pin back. The leader does the rest.
+/// How long a request spends releasing the blocks of a gradual pin. The leader does the rest.
 pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Changes a pin in place.
+//! Edits an existing pin.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{NewPin, PinId, PinNames, PinRoot};
@@ -9,7 +9,8 @@ use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 
 impl PinSet {
-    /// The request that selects an existing pin. Without another unnamed pin, the empty name selects an unnamed order.
+    /// Builds the request that selects an existing pin. If there is no other unnamed pin, the empty name selects an
+    /// unnamed pin request.
     pub(crate) async fn existing(
         &self,
         root: &Cid,

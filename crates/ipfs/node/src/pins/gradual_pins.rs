@@ -1,4 +1,4 @@
-//! Gradual pins: pins of graphs of any size, set and released in many small steps.
+//! Gradual pins: pins of DAGs of any size, set and released in many small steps.
 //!
 //! A step is a command in the log, so no entry takes long to apply. Between two steps a pin keeps its blocks, and the
 //! next step may come from another node.
@@ -17,15 +17,15 @@ pub struct OpenedPin {
     pub position: Position,
 }
 
-/// How far a gradual pin has come.
+/// The progress of a gradual pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PinProgress {
-    /// The pin holds all blocks of the graph.
+    /// The pin holds all blocks of the DAG.
     Complete {
         /// The position of the last step.
         position: Position,
     },
-    /// The time is over. The next call goes on from there, at any node.
+    /// The time limit was reached. The next call, on any node, continues from here.
     GoesOn {
         /// The known blocks that the pin has yet to hold.
         wanted: u64,
@@ -34,7 +34,7 @@ pub enum PinProgress {
     },
 }
 
-/// How far the release of a gradual pin has come.
+/// The progress of releasing a gradual pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReleaseProgress {
     /// The pin is gone, or did not exist.
@@ -42,7 +42,7 @@ pub enum ReleaseProgress {
         /// The position of the last step.
         position: Position,
     },
-    /// The time is over. The leader gives the rest of the blocks back.
+    /// The time limit was reached. The leader releases the remaining blocks.
     GoesOn {
         /// The position of the last step.
         position: Position,

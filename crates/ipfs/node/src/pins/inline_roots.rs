@@ -1,4 +1,5 @@
-//! Identity CIDs as the roots of pins. The pin holds a [`IdentityPlaceholder`], from whose bytes listings restore the CID.
+//! Identity CIDs as the roots of pins. The pin holds an [`IdentityPlaceholder`], from whose bytes listings restore the
+//! CID.
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
@@ -25,7 +26,8 @@ impl PinSet {
         Ok(PinRoot::for_cid(root))
     }
 
-    /// Gives the pins of stand-ins their identity CIDs. This node has applied all that the pins reflect.
+    /// Restores the identity CID of each pin whose root is an identity placeholder. This node must have applied all
+    /// entries that the pins reflect.
     pub(crate) async fn restore_cids(&self, pins: &mut [PinInfo]) -> Result<(), ReadError> {
         for pin in pins.iter_mut().filter(|pin| pin.root.is_placeholder()) {
             let root = pin.root.dag_node();

@@ -1,4 +1,4 @@
-//! The node as the host of `blockraft-keeper`.
+//! Runs the `keeper` module of `blockraft-node-core` on this node.
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
@@ -25,7 +25,7 @@ use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
 use crate::swarm::fetch_cleanup::FetchCleaner;
 
-/// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
+/// Reports the clock, and runs the keeper's background tasks whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
     let parts = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone(), shared.writer.clone()));
     let Some((roles, reader, writer)) = parts else { return };
@@ -194,5 +194,5 @@ impl BlockReader {
 /// How long the node withholds a clock that has jumped ahead.
 const DOUBT_TIME: Duration = Duration::from_secs(3_600);
 
-/// How long a turn works on a pin, about.
+/// Roughly how long the keeper works on one pin at a time.
 const STRETCH: Duration = Duration::from_secs(1);

@@ -12,16 +12,17 @@ use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 
 impl PinSet {
-    /// A short cut for an upload of one block without links, such as a small file: puts `block` and pins its CID `root`.
+    /// A fast path for an upload of one block without links, such as a small file: puts `block` and pins its CID
+    /// `root`.
     ///
-    /// Returns false if the short cut doesn't apply, or the pin is refused. Then use [`blockraft_files::keep`], which works
-    /// for every upload and tells the reason of a refusal.
+    /// Returns false if the fast path doesn't apply, or the pin is refused. Then use [`blockraft_files::keep`], which
+    /// works for every upload and reports why a pin was refused.
     ///
     /// # Errors
     /// See [`WriteError`]. If another caller puts the same block meanwhile, the pin may be set despite an error.
     pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
         let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
-        // An owner pays before the put.
+        // An owner has to be charged before the put, so the fast path doesn't apply.
         let Some(request) = request.filter(|_| self.owner.is_none() && is_leaf(&block, root)) else {
             return Ok(false);
         };

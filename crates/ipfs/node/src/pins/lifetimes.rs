@@ -13,8 +13,8 @@ use crate::pins::pin_set::PinSet;
 use crate::read_response::ReadResponse;
 
 impl PinSet {
-    /// Gives an existing pin the [expiry of this set](Self::expiring), also an earlier one or none. Extent, name and
-    /// spelling of `options` select the pin. Tells whether there is such a pin.
+    /// Gives an existing pin the [expiry of this set](Self::expiring), even if that is earlier or none. The extent,
+    /// name and CID version in `options` select the pin. Returns whether there is such a pin.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -35,8 +35,8 @@ impl PinSet {
         }
     }
 
-    /// Pins `root`, and moves the reference there if `expects` accepts its CID. Returns the CID before, which `expects`
-    /// has refused if the reference wasn't moved.
+    /// Pins `root`, and moves the reference there if `expects` accepts its CID. Returns the previous CID, which
+    /// `expects` has refused if the reference wasn't moved.
     ///
     /// The root becomes the current version of the reference, which counts towards the quota of this set's owner. Unless
     /// the reference is a site or has a [number of versions](crate::Node::keep_versions_in), the root also gets a pin without a

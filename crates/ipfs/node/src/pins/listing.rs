@@ -31,7 +31,7 @@ pub struct CoveringPinsPage {
 }
 
 impl PinSet {
-    /// The pins that answer to this spelling of a root, the oldest first, as of now.
+    /// The current pins that match this root in its CID version, oldest first.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -127,7 +127,8 @@ impl PinSet {
         Ok(page)
     }
 
-    /// Leaves out each pin of a page that only repeats another pin under a second spelling, also a pin of another page.
+    /// Removes from a page each pin that only duplicates another pin in the other CID version, even if that pin is on
+    /// another page.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -145,7 +146,7 @@ impl PinSet {
             }
             Ok(merged)
         };
-        // This node has applied all that the page reflects.
+        // This node has applied all entries that the page reflects.
         self.node.shared.reader.read_aside(look).await
     }
 }
@@ -199,7 +200,7 @@ fn pins_of<T: Table>(
     }
 }
 
-/// Whether `other` tells all that `pin` tells, and ranks higher: a complete pin first, then the older pin.
+/// Whether `other` has all the information of `pin`, and ranks higher: a complete pin first, then the older pin.
 fn repeats(pin: &PinInfo, other: &PinInfo) -> bool {
     (pin.root.dag_node(), pin.extent, &pin.name) == (other.root.dag_node(), other.extent, &other.name)
         && pin.owner == other.owner

@@ -1,4 +1,4 @@
-//! Turns the options of callers into the requests of the catalog.
+//! Converts callers' pin options into catalog requests.
 
 use core::fmt::Display;
 use std::collections::BTreeMap;
@@ -70,5 +70,6 @@ pub(crate) fn invalid(reason: impl Display) -> PinError {
     PinError::Options { reason: reason.to_string() }
 }
 
-/// The key of the note that a pinning service keeps about an [order](crate::PinSet::pin_request). Metadata can't use the key.
+/// The key of the note that a pinning service keeps about a [pin request](crate::PinSet::pin_request). Metadata can't
+/// use the key.
 pub const PIN_REQUEST_NOTE: &str = blockraft_catalog::PIN_REQUEST_NOTE;

@@ -6,19 +6,19 @@ use blockraft_protocol::client::dag::{PinExtent, PinProgress};
 
 use crate::pins::options::{PIN_REQUEST_NOTE, extent_of};
 
-/// A pin that nobody has removed.
+/// A pin that hasn't been removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PinInfo {
-    /// The root, with the spelling of its CID.
+    /// The root, with its CID version.
     pub root: PinRoot,
-    /// The CID that was pinned. For an identity CID whose stand-in is absent, the CID of the stand-in.
+    /// The CID that was pinned. For an identity CID whose placeholder block is absent, the CID of the placeholder.
     pub cid: Cid,
     /// How much the pin covers.
     pub extent: PinExtent,
     /// The name; empty without a name.
     pub name: Label,
-    /// The [metadata](Self::meta), and the note about an order.
+    /// The [metadata](Self::meta), and the note about a pin request.
     pub notes: Notes,
     /// Whether the pin covers all its blocks.
     pub is_complete: bool,
@@ -26,11 +26,11 @@ pub struct PinInfo {
     pub is_measured: bool,
     /// The id; newer pins have higher ids. Some pins without a name from earlier releases have none.
     pub id: Option<PinId>,
-    /// How far the pin has come, if the pin has an id.
+    /// The pin's progress, if the pin has an id.
     pub progress: Option<PinProgress>,
     /// The owner.
     pub owner: Option<Owner>,
-    /// When the pin was ordered or set, in milliseconds since 1970. Pins from earlier releases may have no time.
+    /// When the pin was requested or set, in milliseconds since 1970. Pins from earlier releases may have no time.
     pub created: Option<u64>,
     /// When the pin expires, in milliseconds since 1970.
     pub expires: Option<u64>,

@@ -1,4 +1,4 @@
-//! An order as a pinning service takes it, and its note in the pin.
+//! A pin request as a pinning service receives it, and the note that records it in the pin.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub struct PinRequest {
     pub(crate) fetch: Option<FetchRequest>,
 }
 
-/// Why an order wasn't placed.
+/// Why a pin request wasn't accepted.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PinRequestError {
@@ -39,7 +39,7 @@ pub enum PinRequestError {
     /// The metadata is too large.
     #[error("`meta` has at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in all")]
     TooMuchMeta,
-    /// This pin has the root and the name, and other metadata.
+    /// This existing pin has the same root and name, but different metadata.
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
     OtherMeta(PinId),
     /// The fetch wasn't recorded.
@@ -61,7 +61,7 @@ impl PinRequest {
     #[doc(hidden)]
     pub const EXPIRY_KEY: &str = "blockraft.expires";
 
-    /// An order from the time `milliseconds` since 1970. The name may be empty.
+    /// Creates a pin request with the timestamp `milliseconds`, counted since 1970. The name may be empty.
     ///
     /// # Errors
     /// The name or a key is reserved, or the metadata is too large.
@@ -78,7 +78,7 @@ impl PinRequest {
             return Err(PinRequestError::KeyTaken);
         }
         let pin_request = Self { cid, name, meta, milliseconds, fetch: None };
-        // Any order has room for the id of a replaced pin.
+        // Check that the notes also have space for the id of a replaced pin.
         pin_request.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
         Ok(pin_request)
     }
@@ -93,7 +93,7 @@ impl PinRequest {
         pin.meta().eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
-    /// Whether the order asks for this pin's metadata again, perhaps with another expiry.
+    /// Whether the pin request has the same metadata as this pin, except perhaps for the expiry.
     pub(crate) fn repeats(&self, pin: &PinInfo) -> bool {
         let counts = |(key, _): &(&str, &str)| *key != Self::EXPIRY_KEY;
         pin.meta().filter(counts).eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())).filter(counts))
@@ -110,7 +110,7 @@ impl PinRequest {
 }
 
 impl PinInfo {
-    /// The id, if a pinning service knows the pin: a recursive pin that was ordered, or named by a user.
+    /// The id, if a pinning service knows the pin: a recursive pin that came from a pin request, or that a user named.
     #[must_use]
     pub fn pin_request_id(&self) -> Option<PinId> {
         let is_known = !self.name.as_str().is_empty() || self.ordered_at().is_some();
@@ -144,5 +144,5 @@ pub(crate) fn label(text: &str) -> Result<Label, PinRequestError> {
     Label::new(text).map_err(|_| PinRequestError::TooMuchMeta)
 }
 
-/// The name in the catalog for orders without a name.
+/// The name in the catalog for pin requests without a name.
 pub(crate) const NAMELESS: &str = "blockraft.order";

@@ -1,4 +1,4 @@
-//! Orders: pins that wait for their blocks, and that clients know by an id.
+//! Pin requests: pins that wait for their blocks, and that clients know by an id.
 
 use std::collections::BTreeSet;
 
@@ -19,29 +19,30 @@ use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
-/// How far a pin has come.
+/// The state of a pin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PinState {
-    /// No step has looked at the pin yet.
+    /// Work on the pin hasn't started yet.
     Queued,
     /// Further steps can cover more blocks.
     Pinning,
-    /// The pin waits for these blocks, and for further ones if the list has 100.
+    /// The pin waits for these blocks. If the list has 100 entries, more may be missing.
     Lacks(Vec<DagNodeId>),
     /// The pin covers all its blocks.
     Complete,
     /// The pin was removed.
     Gone,
-    /// The pin's next block doesn't fit into the quota of the owner. The pin goes on when there is room.
+    /// The pin's next block doesn't fit into the quota of the owner. The pin continues when enough quota is free.
     OverQuota,
 }
 
 impl PinSet {
-    /// Opens a recursive pin that stays while blocks are missing, or finds the pin with this root, spelling and name.
+    /// Opens a recursive pin that stays while blocks are missing, or finds the pin with this root, CID version and
+    /// name.
     ///
-    /// The leader completes the pin a few seconds after its blocks have come, and
-    /// [`fill`](Self::fill) at once. [`cancel`](Self::cancel) removes the pin.
+    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) at once.
+    /// [`cancel`](Self::cancel) removes the pin.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -75,8 +76,8 @@ impl PinSet {
         }
     }
 
-    /// Removes the pin `old` if the pin `new` is complete at that moment. If `new` was ordered as a replacement, and `old`
-    /// was requested again since, `old` stays.
+    /// Removes the pin `old` if the pin `new` is complete at that moment. If `new` was requested as a replacement, and
+    /// `old` was requested again since, `old` stays.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
@@ -95,8 +96,8 @@ impl PinSet {
         Ok(pin)
     }
 
-    /// The usage and the quota of this set's owner in words, to explain [`PinError::OverQuota`]. They begin with the size
-    /// of the refused `pin` if its known part exceeds the free quota.
+    /// Describes the usage and the quota of this set's owner, to explain [`PinError::OverQuota`]. The text begins with
+    /// the size of the refused `pin` if its known part exceeds the free quota.
     #[doc(hidden)]
     pub async fn quota_usage(&self, pin: Option<(&Cid, PinExtent)>) -> Option<String> {
         let record = self.node.owner(self.owner.as_ref()?, Consistency::Linearizable).await.ok()?.value?;
@@ -168,8 +169,8 @@ impl PinSet {
             PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
         }
         let missing = self.node.missing_for_pin(id, None, LACKING_MAX, Consistency::Local).await?.value.items;
-        // Blocks that have come aren't listed, and the pin can take hold of them. Links are read from present blocks, and
-        // may lead to more blocks.
+        // Blocks that have arrived aren't listed as missing, and the pin can acquire them. Links are read from present
+        // blocks, and may lead to more blocks.
         let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
         if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingPart::Links) {
             return Ok(PinState::Pinning);
@@ -178,5 +179,5 @@ impl PinSet {
     }
 }
 
-/// Lacking vertices that are looked at to see whether a pin can go on.
+/// The maximum number of missing DAG nodes that are checked to see whether a pin can continue.
 const LACKING_MAX: usize = 100;

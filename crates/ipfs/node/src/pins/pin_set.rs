@@ -44,7 +44,7 @@ pub struct PinSet {
     pub(crate) owner: Option<Owner>,
     /// The expiry of new pins.
     pub(crate) expires: Option<u64>,
-    /// The time of new pins, unless it is the present.
+    /// The creation time of new pins; `None` for the current time.
     pub(crate) time: Option<u64>,
 }
 
@@ -53,7 +53,7 @@ pub struct PinSet {
 pub enum Pinning {
     /// The pin is set.
     Done(Written),
-    /// The time is over. The links read so far are recorded, and the next call continues from there.
+    /// The time limit was reached. The links read so far are recorded, and the next call continues from there.
     GoesOn {
         /// The position of the last step.
         position: Position,
@@ -82,8 +82,8 @@ impl PinSet {
         }
     }
 
-    /// Works on a pin for about five seconds, for a server whose client asks again. Each call needs a new turn, if any.
-    /// `root` comes from [`prepare_root`](Self::prepare_root).
+    /// Works on a pin for about five seconds, for a server whose client asks again. If a request id is given, each call
+    /// needs a new one. `root` comes from [`prepare_root`](Self::prepare_root).
     ///
     /// # Errors
     /// See [`PinError`].
@@ -95,10 +95,10 @@ impl PinSet {
     ) -> Result<Pinning, PinError> {
         let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + STRETCH).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
-        // The next attempt stores a collected stand-in again.
+        // If GC has removed an identity placeholder, the next attempt stores it again.
         missing
             .retain(|missing| missing.lack == MissingPart::Block && !PinRoot::any(missing.dag_node).is_placeholder());
-        // Without an absent block, the last blocks have come meanwhile.
+        // If no block is absent, the last ones have arrived in the meantime.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
         } else {
@@ -106,10 +106,11 @@ impl PinSet {
         }
     }
 
-    /// Removes pins of `root`, also incomplete ones. Tells the widest extent among the pins; `None` if there was none.
+    /// Removes pins of `root`, including incomplete ones. Returns the widest extent among the pins; `None` if there was
+    /// none.
     ///
-    /// The blocks of a large graph become collectable a while after the answer. Only the set's own pins are removed: a
-    /// set without an owner leaves the pins of all owners alone.
+    /// The blocks of a large DAG become collectable some time after the call returns. Only the set's own pins are
+    /// removed: a set without an owner leaves the pins of all owners alone.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -121,7 +122,7 @@ impl PinSet {
         self.remove_in(None, PinRoot::for_cid(root), options).await
     }
 
-    /// Removes pins like [`remove`](Self::remove), in the turn of a client's session if there is one.
+    /// Removes pins like [`remove`](Self::remove), under the request id of a client's session if one is given.
     ///
     /// # Errors
     /// As [`add_in`](Self::add_in).
@@ -159,7 +160,8 @@ impl PinSet {
 
     /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
     ///
-    /// The pin of an identity CID that leads to stored blocks is looked up before the change; with a turn, by the client.
+    /// The pin of an identity CID that leads to stored blocks is looked up before the change. If a request id is given,
+    /// the client has to do that lookup.
     ///
     /// # Errors
     /// See [`PublishError`].
@@ -170,7 +172,8 @@ impl PinSet {
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
         let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_dag();
-        // The catalog reads no links inside a CID. A look-up before a repetition could deny a change that was made.
+        // The catalog doesn't read links inside an identity CID, so check here. With a request id, the call may be a
+        // retry, and a lookup could reject a change that was already made.
         if request_id.is_none()
             && let Some(target) = change.target.as_ref().filter(|target| inlines_links(&target.0))
             && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(is_kept)
@@ -200,5 +203,5 @@ impl PinTarget for PinSet {
     }
 }
 
-/// How long one attempt works on a pin: well within the time that a client waits for an answer.
+/// How long one attempt works on a pin: well within the time that a client waits for a response.
 const STRETCH: Duration = Duration::from_secs(5);

@@ -17,7 +17,7 @@ pub enum ReferenceError {
         /// The position of the refused change.
         position: Position,
     },
-    /// The reference of the mutable folders moves only to a root with their pin.
+    /// The MFS reference can only move to a root that has an MFS pin.
     #[error("the new MFS root has no MFS pin")]
     NotPinned,
     /// The write isn't known to have happened.
@@ -46,7 +46,7 @@ pub enum PublishError {
     /// The pin doesn't exist.
     #[error("the pin doesn't exist")]
     PinAbsent,
-    /// The pin doesn't hold all blocks of its graph.
+    /// The pin doesn't hold all blocks of its DAG.
     #[error("the pin isn't complete")]
     PinIncomplete,
     /// The reference is not as expected.

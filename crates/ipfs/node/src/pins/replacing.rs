@@ -22,12 +22,13 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 
 impl PinSet {
-    /// [Places](Self::submit_pin_request) an order. The pin `old` goes once the new pin is complete, unless `old` is requested again.
+    /// [Submits](Self::submit_pin_request) a pin request. The pin `old` is removed once the new pin is complete, unless
+    /// `old` is requested again.
     ///
-    /// The work goes on after the call, and the leader finishes it. If the new pin existed before and lacks blocks, repeat
-    /// the call once they are there. The new pin has the owner of the old pin.
+    /// The work continues after the call, and the leader finishes it. If the new pin existed before and lacks blocks,
+    /// repeat the call once they are there. The new pin has the owner of the old pin.
     ///
-    /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`.
+    /// A pin request with the root and name of `old` changes its metadata and expiry in place, and returns `old`.
     ///
     /// # Errors
     /// See [`PinRequestError`]. [`PinError::Incomplete`] means that the new DAG has lost blocks, and nothing was changed.
@@ -35,7 +36,8 @@ impl PinSet {
         let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.pin_request_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
         if !is_same_pin(&pin_request, &pin) {
-            // The catalog would call the new pin complete, and remove the old one.
+            // If the new DAG had lost blocks, the catalog would still consider the new pin complete, and remove the old
+            // one.
             self.node.check_none_lost(PinRoot::for_cid(&pin_request.cid), PinMode::Recursive).await?;
         }
         let pins = Self { owner: pin.owner.clone(), ..self.clone() };
@@ -90,7 +92,8 @@ impl PinSet {
             if is_fetched && !old.is_complete {
                 let later = self.replaced(id, new).await?;
                 let oldest = self.get(later.last().copied().unwrap_or(id), Consistency::Local).await?;
-                // The client goes back to an earlier pin, or the old pin protects nothing. Their fetches would be in vain.
+                // The client is returning to an earlier pin, or the old pin protects nothing. Their fetches would be
+                // wasted.
                 if oldest.is_some_and(|pin| pin.notes.replaced_pin() == Some(new))
                     || (old.notes.replaced_pin().is_none() && !self.has_root(&old.cid).await?)
                 {
@@ -110,7 +113,7 @@ impl PinSet {
     ) -> Result<(), Box<dyn core::error::Error + Send + Sync>> {
         if !begun.is_fetched {
             match self.hold_present(begun.new).await {
-                // The leader goes on when there is room.
+                // The leader continues when enough quota is free.
                 Err(PinError::OverQuota) => return Ok(()),
                 held => held?,
             }

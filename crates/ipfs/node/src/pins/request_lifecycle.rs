@@ -1,4 +1,4 @@
-//! Places, fills and cancels orders.
+//! Submits, fills and cancels pin requests.
 
 use core::time::Duration;
 
@@ -18,15 +18,16 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 
 impl PinSet {
-    /// Opens the pin of an order, or finds the pin of the same order. No earlier replacement takes that pin away.
+    /// Opens the pin for a pin request, or finds the pin of an identical request. A replacement that was requested
+    /// earlier no longer removes that pin.
     ///
-    /// The leader completes the pin a few seconds after its blocks have come, and [`fill`](Self::fill) at once.
+    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) at once.
     ///
     /// # Errors
     /// See [`PinRequestError`].
     pub async fn submit_pin_request(&self, pin_request: PinRequest) -> Result<PinId, PinRequestError> {
         let pins = self.clone();
-        // In a task, so that the pin gets its fetch also if the caller leaves.
+        // Run in a task, so that the pin's fetch is recorded even if the caller drops the future.
         let opening = runtime::spawn(async move {
             let id = pins.open_pin_request(&pin_request, None).await?;
             pins.fetch_missing(&pin_request, id).await.map(|_| id)
@@ -50,8 +51,8 @@ impl PinSet {
         }
     }
 
-    /// Removes the pin with this id, if it exists. The blocks of a large graph become collectable a while later.
-    /// A version that a reference keeps stays.
+    /// Removes the pin with this id, if it exists. The blocks of a large DAG become collectable a while later. A
+    /// version that a reference keeps stays.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
@@ -88,7 +89,8 @@ impl PinSet {
             let mut known = self.of(&pin_request.cid).await?;
             known.retain(|pin| self.owns(pin));
             let name = stored_name(pin_request, &known)?;
-            // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
+            // A pin request that reaches the catalog cancels pending replacements of its pin, so any refusal has to
+            // happen first.
             let mut alike =
                 known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&pin_request.cid)));
             if !alike.clone().any(|pin| pin_request.repeats(pin))
@@ -103,7 +105,7 @@ impl PinSet {
                     PinError::Write(error) => PinRequestError::Write(error),
                     error => error.into(),
                 })?;
-            // A collection may have taken the stand-in of an identity CID before the pin was open.
+            // GC may have removed the placeholder of an identity CID before the pin was open.
             self.prepare_root(&pin_request.cid).await?;
             if opened.existed
                 && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !pin_request.repeats(&pin))
@@ -114,7 +116,7 @@ impl PinSet {
         })
     }
 
-    /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.
+    /// Records a fetch for a pin request, unless the pin completes right away. Returns whether there is a fetch.
     pub(crate) async fn fetch_missing(&self, pin_request: &PinRequest, pin: PinId) -> Result<bool, PinRequestError> {
         let Some(request) = &pin_request.fetch else { return Ok(false) };
         if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
@@ -137,18 +139,19 @@ impl PinSet {
     }
 }
 
-/// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
+/// The name under which the catalog stores the pin. The catalog's unnamed pin belongs to the operator, unless a pin
+/// request opened it.
 fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
     let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
     if is_ordered || !pin_request.name.as_str().is_empty() { Ok(pin_request.name.clone()) } else { label(NAMELESS) }
 }
 
-/// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.
+/// How long a pin request looks for its blocks in the cluster. Kubo dials the delegates only after it has the response.
 const MOMENT: Duration = Duration::from_millis(250);
 
 const STRETCH: Duration = Duration::from_secs(1);
 
-/// The blocks that are read in search of a defect.
+/// The maximum number of blocks that are read when looking for a malformed block.
 const LOOKS_MAX: usize = 4;
 
 #[cfg(test)]

@@ -22,7 +22,8 @@ impl PinSet {
         self.owner.as_ref()
     }
 
-    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps a longer life.
+    /// Lets new pins expire at this time, in milliseconds since 1970. An existing pin keeps its expiry if that is
+    /// later.
     #[must_use]
     pub fn expiring(self, expires: Option<u64>) -> Self {
         Self { expires, ..self }

@@ -49,7 +49,7 @@ impl PinSet {
         Ok(self.node.shared.reader.look_up(consistency, look).await?.value)
     }
 
-    /// A page of a search with the facts for people, as of now. `None` if `search.after` is no place.
+    /// A page of current search results, with details for display. `None` if `search.after` isn't a valid cursor.
     ///
     /// If the text is a CID, the pins of that root come first, in either CID version.
     ///
@@ -103,9 +103,9 @@ impl PinSet {
         Ok(Some(ReadResponse { value: rows, position: page.position }))
     }
 
-    /// Why a pin can't go on by itself, and what to do.
+    /// Why a pin can't continue by itself, and what to do.
     async fn obstacle(&self, id: PinId, deadline: Instant) -> Result<Option<String>, ReadError> {
-        // The fetch comes first: its record goes when the pin is complete.
+        // Read the fetch state first, because its record is deleted when the pin completes.
         let fetch = self.fetch_state(id, Consistency::Local).await?;
         Ok(match (self.state(id).await?, fetch) {
             (PinState::OverQuota, _) => Some(self.quota_refusal(id).await?),
@@ -132,7 +132,7 @@ fn row_of(pin: &PinInfo) -> PinRow {
     row.id = pin.id.map(|id| id.to_string());
     row.name = pin.ordered_name().to_owned();
     row.owner = pin.owner.as_ref().map(ToString::to_string);
-    // The pin of an interrupted deploy expires, and is no version.
+    // The pin of an interrupted deploy has an expiry, and isn't a version of the reference.
     row.reference = pin.name.kept_reference().filter(|_| pin.expires.is_none()).map(str::to_owned);
     row.bytes = pin.progress.filter(|_| pin.is_measured || !pin.is_complete).map(|held| held.bytes);
     row.created = pin.created.map(|milliseconds| milliseconds / 1_000);
@@ -147,5 +147,5 @@ const BY_ROOT: &str = "root-";
 /// How long a page may read blocks in search of malformed ones.
 const DEFECTS_TIME: Duration = Duration::from_secs(3);
 
-/// A page has to fit into the header of a frame.
+/// Limits the length of the explanation for a stuck pin, because a page has to fit in a frame header.
 const OBSTACLE_CHARACTERS_MAX: usize = 600;

@@ -1,4 +1,4 @@
-//! Times as the catalog takes them.
+//! Converts times to the catalog's format.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,7 +1,7 @@
-//! Batches of reads: one look at the catalog for all blocks, then their bytes in any order.
+//! Batched reads: one catalog lookup for all blocks, then their bytes in any order.
 //!
-//! One read index suffices, and none is taken if this replica is up to date and has all blocks. The answer's position
-//! is that of the look: every block was present or absent at this position, as reported.
+//! One read index suffices, and none is taken if this replica is up to date and has all blocks. The response carries
+//! the position of the lookup: every block was present or absent at this position, as reported.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 
@@ -42,7 +42,7 @@ impl ReadBatch {
         Ok(Self { reader, names, consistency, machine, any_gone: AtomicBool::new(false) })
     }
 
-    /// The length of every block in bytes, in the order asked; `None` for absent blocks.
+    /// The length of every block in bytes, in the order requested; `None` for absent blocks.
     pub fn lengths(&self) -> impl Iterator<Item = Option<u32>> {
         self.machine.rows().iter().map(|row| row.map(|row| row.length))
     }
@@ -98,7 +98,7 @@ impl ReadBatch {
             if let Some(block) = self.reader.copy_or_cold(multihash, deadline).await? {
                 return Ok(Some(block));
             }
-            // Look at the row again before calling it damage: a delete may have been applied in between.
+            // Check the row again before reporting damage: a delete may have been applied in between.
             if self.reader.look(multihash)?.value.is_none() {
                 trace!("batch_lacked_block");
                 self.any_gone.store(true, Ordering::Relaxed);
@@ -128,7 +128,7 @@ impl ReadBatch {
         Ok(self.read_until(index, deadline).await?.map(VouchedBlock::from))
     }
 
-    /// Whether this node has a good copy of the block at `index`. Reads the copy, and repairs no bad one.
+    /// Whether this node has a good copy of the block at `index`. Reads the copy, but doesn't repair a bad one.
     pub async fn has_copy(&self, index: usize) -> bool {
         let Some(&multihash) = self.names.get(index) else { return false };
         let checked = timeout_at(self.reader.deadline(), self.reader.reads_copy(multihash));
@@ -138,10 +138,10 @@ impl ReadBatch {
         matches!(self.reader.copy(multihash, self.reader.deadline()).await, Ok(Some(_)))
     }
 
-    /// Whether the blocks are present, all as of the answer's position.
+    /// Whether the blocks are present, all as of the response's position.
     ///
-    /// The answer overrides the bytes: a block that was read but isn't present counts as absent. A present block that
-    /// couldn't be read has to be asked for again.
+    /// The response takes precedence over the bytes that were read: a block that was read but isn't present counts as
+    /// absent. A present block that couldn't be read has to be asked for again.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -185,7 +185,7 @@ enum PresencePurpose {
     Put,
 }
 
-/// Follows the steps of the course until its rows are final.
+/// Drives the batch read machine until its rows are final.
 fn follow<'a>(
     reader: &'a BlockReader,
     names: &'a [Multihash],
@@ -207,11 +207,11 @@ fn follow<'a>(
     })
 }
 
-/// Blocks in one call of the store.
+/// The number of blocks in one call to the block store.
 const GROUP_BLOCKS: usize = 16;
 
 /// With SHA instructions, a block of this size is read alone, so that it is hashed while it is in the CPU's cache.
 const ALONE_BYTES_MIN: u32 = 64 << 10;
 
-/// Concurrent calls of the store for one batch.
+/// The maximum number of concurrent block store calls for one batch.
 const GROUPS_MAX: usize = 4;

@@ -19,16 +19,16 @@ use crate::read::reader::BlockReader;
 use crate::runtime;
 
 impl BlockReader {
-    /// Notes the read of a client, so that the block stays on the disk or returns there.
+    /// Records a client's read, so that the block stays on the local disk, or is copied back there.
     pub(super) fn note_read(&self, name: &Multihash) {
         if self.bucket.policy.lock().local_bytes.is_some() {
             self.bucket.gauge.note_read(name, self.rows.state().position.index);
         }
     }
 
-    /// The good copy here, or the block from its pack. `None` if the block has neither.
+    /// The intact local copy, or else the block from its pack. `None` if neither exists.
     ///
-    /// The call outlasts `deadline` while the bucket sends blocks.
+    /// The call continues past `deadline` as long as the bucket keeps sending blocks.
     pub(crate) async fn copy_or_cold(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
         match self.copy(name, deadline).await? {
             Some(block) => Ok(Some(block)),
@@ -37,7 +37,7 @@ impl BlockReader {
         }
     }
 
-    /// Replaces a bad copy with the block from its pack. Tells whether that worked.
+    /// Replaces a bad copy with the block from its pack. Returns whether that worked.
     pub(crate) async fn repair_from_bucket(&self, name: Multihash, deadline: Instant) -> bool {
         let Some(Ok(Some(block))) = self.read_packed(name, deadline).await else { return false };
         self.keep(block, deadline.max(self.deadline())).await.is_ok()
@@ -73,7 +73,8 @@ impl BlockReader {
     }
 
     async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
-        // A waiting read holds room that reads of local blocks need, so a silent bucket gets little patience.
+        // A waiting read holds capacity that reads of local blocks need, so use a short timeout while the bucket is
+        // unresponsive.
         let read_bytes = self.bucket.traffic.lock().read_bytes;
         let is_silent = self.cache.is_silent(read_bytes);
         let begun = Instant::now();
@@ -83,14 +84,14 @@ impl BlockReader {
         let failure = match self.read_packed(name, end).await {
             Some(Ok(Some(block))) => {
                 self.bucket.traffic.lock().cold_reads += 1;
-                // A copy may have returned meanwhile, and a damaged one is left to the scrub.
+                // A local copy may have been restored meanwhile. A damaged one is left to the scrub.
                 if let Ok(Some(Ok(Lookup::Absent))) = self.disk_stall.wait(self.deadline(), self.blocks.get(name)).await
                 {
                     self.bucket.gauge.offer(&block);
                 }
                 return Ok(Some(block));
             }
-            // The end of a detachment may have brought the copy back.
+            // A completed bucket detachment may have restored the local copy.
             Some(Ok(None)) => return self.copy(name, deadline).await,
             Some(Err(error)) => error.to_string(),
             None => {
@@ -111,9 +112,10 @@ impl BlockReader {
         Err(ReadError::Bucket { multihash: name, what: failure })
     }
 
-    /// Repairs the copy of a cold block. Tells whether a peer had a copy in time.
+    /// Repairs the copy of a cold block from the peers. Returns whether a peer supplied a copy in time.
     ///
-    /// A repair in vain keeps its place in the data plane for a while, so cold blocks get only a share of those places.
+    /// An unsuccessful repair occupies its slot in the data plane for a while, so cold blocks get only a share of those
+    /// slots.
     async fn ask_peers(&self, name: Multihash, length: u32, deadline: Instant) -> bool {
         if self.driver.memberships().borrow().membership.members().count() <= 1 {
             return false;
@@ -136,7 +138,7 @@ impl BlockReader {
         is_repaired
     }
 
-    /// The block from its pack; `None` if the bucket stands still at `end` or later.
+    /// The block from its pack; `None` if the bucket makes no progress at `end` or later.
     async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, ColdError>> {
         let read = Box::pin(blockraft_node_core::tiering::read(self, &self.rows, &self.bucket.gauge, name));
         self.cache.while_moving(end, self.limits.request_timeout, read).await
@@ -172,7 +174,8 @@ impl PackSource for BlockReader {
 /// The part of a read's time that is left for the peers.
 const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The patience with a silent bucket, and with the peers meanwhile. One request goes on, and its answer ends the silence.
+/// The timeout for an unresponsive bucket, and for the peers while it is unresponsive. One request keeps running, and
+/// its response marks the bucket as responsive again.
 const SILENT_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// How long the data plane attempts a repair, by default.

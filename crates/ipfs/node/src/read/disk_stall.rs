@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use crate::driver::NodeDriver;
 use crate::read::read_error::{DISK_STALLED, ReadError};
 
-/// Whether reads give up on this node's disks.
+/// Tracks whether this node's disks are stalled, in which case reads give up.
 #[derive(Clone, Debug)]
 pub(crate) struct DiskStall {
     driver: NodeDriver,
@@ -36,7 +36,8 @@ impl DiskStall {
             let has_work = status.persists_inflight > 0 || applied < status.commit_index();
             let is_stalled = exchange.borrow().store == StoreStatus::Stalled || (has_work && applied == before);
             stalled_checks = if is_stalled { stalled_checks.saturating_add(1) } else { 0 };
-            // A stalled leader hands over if it can. Without another leader, no member is known to do better.
+            // A stalled leader transfers leadership if it can. If there is no other leader, no member is known to be in
+            // better shape.
             let has_other_leader = status.role().leader.is_some_and(|leader| leader != status.node());
             let refuses = stalled_checks >= STALLED_CHECKS_MIN && has_other_leader;
             match (self.refuses_reads.swap(refuses, Ordering::Relaxed), refuses) {
@@ -67,8 +68,10 @@ impl DiskStall {
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Three seconds. Most HTTP clients don't fail over, so they are better off waiting for a shorter stall.
+/// The number of checks, three seconds in total, after which a disk counts as stalled. Most HTTP clients don't fail
+/// over, so for a shorter stall they are better off waiting.
 const STALLED_CHECKS_MIN: u32 = 12;
 
-/// Reads often still work on a disk whose writes hang. Also keeps a caller that retries from spinning.
+/// The minimum wait even on a stalled disk, since reads often still work while writes hang. Also keeps a caller that
+/// retries from spinning.
 const WAIT_MIN: Duration = Duration::from_millis(100);

@@ -12,7 +12,7 @@ use crate::read::reader::BlockReader;
 use crate::waiters::RepairOutcome;
 
 impl BlockReader {
-    /// The good copy here, if any.
+    /// The intact local copy, if any.
     pub(crate) fn copy(
         &self,
         multihash: Multihash,
@@ -28,7 +28,7 @@ impl BlockReader {
                     self.scrub.send_modify(|scrub| scrub.found_by_read(multihash));
                     Ok(self.inline.get(&multihash))
                 }
-                // Between the two looks the block may have gone from the log's memory into the store.
+                // Between the two lookups, the block may have moved from the log's memory into the store.
                 Some(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
                 Some(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
                 None => Err(ReadError::NoCopy { multihash }),
@@ -36,8 +36,8 @@ impl BlockReader {
         })
     }
 
-    /// The good copies here, from one call of the store, which can then hash them together. For any other block,
-    /// [`copy`](Self::copy) finds the cause.
+    /// The intact local copies, read with one call to the store, which can then hash them together. For any other
+    /// block, [`copy`](Self::copy) finds the cause.
     pub(crate) async fn copies(&self, names: Vec<Multihash>, deadline: Instant) -> Vec<Block> {
         let mut copies = Vec::new();
         let mut stored = Vec::new();

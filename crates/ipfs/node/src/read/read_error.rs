@@ -6,16 +6,16 @@ use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 use thiserror::Error;
 
-/// Why a read has no answer.
+/// Why a read failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReadError {
-    /// No quorum confirmed in time that the answer would be up to date. Ask again, here or elsewhere.
+    /// No quorum confirmed in time that the response would be up to date. Retry, on this or another node.
     #[error("no up-to-date response within {within:?}: {reason}")]
     NotConfirmed {
-        /// How long was tried.
+        /// How long the node tried.
         within: Duration,
-        /// The last obstacle.
+        /// Why the last attempt failed.
         reason: &'static str,
         /// The leader, as far as this node knows.
         leader: Option<NodeId>,

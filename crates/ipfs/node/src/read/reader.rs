@@ -1,6 +1,6 @@
 //! Reads: presence from the catalog, bytes from the block store.
 //!
-//! The catalog is as up to date as the caller asked. A copy that is damaged or still on its way is repaired from a
+//! The catalog is as up to date as the caller asked. A copy that is damaged or hasn't arrived yet is repaired from a
 //! peer.
 
 use core::time::Duration;
@@ -42,14 +42,15 @@ use crate::tiering::cache::BucketReadCache;
 use crate::waiters::PayloadWaiters;
 use crate::write::verifier::HashVerifier;
 
-/// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.
+/// Blocks to be renewed, and the caller that waits. The response is the log index of the renewal, or `None` after a
+/// failure.
 #[derive(Debug)]
 pub(crate) struct RenewalRequest {
     pub(crate) names: Vec<Multihash>,
     pub(crate) requester: oneshot::Sender<Option<LogIndex>>,
 }
 
-/// Answers reads of the node's clients.
+/// Serves the reads of the node's clients.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockReader {
     pub(crate) limits: NodeLimits,
@@ -68,12 +69,12 @@ pub(crate) struct BlockReader {
     pub(crate) scrub: watch::Sender<ScrubState>,
     pub(crate) freshness: Arc<ReadFreshness>,
     pub(crate) disk_stall: DiskStall,
-    /// Where the moments of `freshness` are counted from.
+    /// The clock by which the times in `freshness` are measured.
     pub(crate) uptime: Uptime,
     pub(crate) clock: Arc<ClusterClock>,
-    /// Places on the blocking pool: see [`scan`](Self::scan).
+    /// Permits for the blocking pool: see [`scan`](Self::scan).
     pub(crate) scans: Arc<Semaphore>,
-    /// Places for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
+    /// Permits for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
     pub(crate) checks: Arc<Semaphore>,
 }
 
@@ -130,7 +131,7 @@ impl BlockReader {
         self.scan(deadline, move |rows| rows.visible_many(&multihashes)).await
     }
 
-    /// Protects the found blocks for all open imports, before a client hears of their presence.
+    /// Protects the found blocks for all open imports, before they are reported to a client as present.
     ///
     /// Usually there is nothing to do, and the call reads no table. Otherwise the blocks are renewed through the log,
     /// and looked up again. A `Local` read promises nothing.
@@ -147,15 +148,15 @@ impl BlockReader {
         self.renewed(multihashes, seen, deadline, |row| self.rows.predates_import(row)).await
     }
 
-    /// As [`protected`](Self::protected), for a client that puts the blocks: their age begins anew. A block whose
-    /// put has to go through the log is reported as absent.
+    /// As [`protected`](Self::protected), for a client that puts the blocks: their age is reset. A block whose put has
+    /// to go through the log is reported as absent.
     pub(crate) async fn put_again(
         &self,
         multihashes: &[Multihash],
         seen: AsOf<Vec<Option<BlockRecord>>>,
         deadline: Instant,
     ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
-        // Before the first collection by age, no block has an age.
+        // Before the cluster's first GC by age, no block has an age.
         let old_through = self.rows.collects_since().map(|_| self.gc.old_through());
         let is_old = |row: &BlockRecord| old_through.is_some_and(|old| row.created.index <= old);
         let mut seen =
@@ -245,7 +246,7 @@ impl BlockReader {
             loop {
                 let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
                 let AsOf { position, value: (completeness, found) } = reached;
-                // An open import relies on all that isn't missing.
+                // An open import relies on every block that isn't reported as missing.
                 if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
                     return Ok(self.response(position, completeness));
                 }
@@ -290,7 +291,7 @@ impl BlockReader {
         self.scan(self.deadline(), read).await
     }
 
-    /// A page of what a gradual pin lacks, as of the entry `at_least` or later.
+    /// A page of the blocks and links that a gradual pin lacks, as of the entry `at_least` or later.
     pub(crate) async fn lacking(
         &self,
         pin: PinId,
@@ -303,7 +304,7 @@ impl BlockReader {
         Ok(page.value)
     }
 
-    /// What the next step of a gradual pin will lack, as of the entry `at_least` or later.
+    /// The blocks and links that the next step of a gradual pin will lack, as of the entry `at_least` or later.
     pub(crate) async fn lacking_next(&self, pin: PinId, at_least: LogIndex) -> Result<Vec<MissingDagNode>, ReadError> {
         let deadline = self.deadline();
         self.apply_through(at_least, deadline).await?;
@@ -362,13 +363,13 @@ impl BlockReader {
             return LocalCopyState::Pending;
         }
         let whole = LocalCopyState::whole_at(place);
-        // The caller has the bytes and may want to heal the block, so the copy is read.
+        // Read the copy, because the caller has the bytes and may be putting the block to repair it.
         if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
             return whole;
         }
         match timeout(COPY_READ_TIMEOUT, blocks.get(name)).await {
             Ok(Ok(Lookup::Present(_))) => whole,
-            // Between the two looks the block may have gone from the log's memory into the store, or been deleted.
+            // Between the two lookups, the block may have moved from the log's memory into the store, or been deleted.
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => LocalCopyState::Pending,
             // The copy was evicted.
             Ok(Ok(Lookup::Absent)) if whole == LocalCopyState::Pending => LocalCopyState::Doubtful,
@@ -383,7 +384,7 @@ impl BlockReader {
         }
     }
 
-    /// Follows the steps of the course until the answer.
+    /// Drives the read machine until it returns a result.
     fn follow(&self, mut machine: ReadMachine) -> BoxFuture<'_, Result<AsOf<Option<FoundBlock>>, ReadError>> {
         Box::pin(async move {
             let mut deadline = self.deadline();
@@ -401,7 +402,7 @@ impl BlockReader {
                         self.note_read(&multihash);
                         let copy = self.copy_or_cold(multihash, deadline).await?;
                         if copy.is_some() {
-                            // A slow bucket may have taken all the time.
+                            // Start a new deadline, because a slow bucket may have used up the old one.
                             deadline = self.deadline();
                         } else if Instant::now() >= deadline {
                             return Err(ReadError::NoCopy { multihash });
@@ -432,7 +433,7 @@ impl BlockReader {
         ReplicaView { rows: &self.rows, freshness: &self.freshness, now: self.now() }
     }
 
-    /// Brings this replica up to `consistency`, for answers about many blocks at once, some of them absent.
+    /// Brings this replica up to `consistency`, for responses about many blocks at once, some of which may be absent.
     pub(crate) async fn come_up_to(&self, consistency: Consistency, deadline: Instant) -> Result<(), ReadError> {
         let Some(at_least) = consistency.must_apply() else { return Ok(()) };
         self.apply_read_index(deadline).await?;
@@ -466,7 +467,7 @@ impl BlockReader {
                     }));
                 }
                 let mut roles = self.driver.roles();
-                // Another role, term or leader, or the pause is over: either way it is time to ask again.
+                // Retry when the role, term or leader changes, or when the pause is over.
                 drop(timeout_at(next_try, runtime::ordered(roles.changed())).await);
             }
         })
@@ -483,7 +484,7 @@ impl BlockReader {
     }
 
     /// Reads many rows on the blocking pool, since heartbeats and other urgent tasks run on the workers of the runtime.
-    /// Beyond [`SCANS_MAX`] scans at once, calls wait for a place.
+    /// Beyond [`SCANS_MAX`] scans at once, calls wait for a permit.
     async fn scan<T: Send + 'static>(
         &self,
         deadline: Instant,
@@ -509,7 +510,7 @@ impl BlockReader {
     fn spawn_scan(&self, place: OwnedSemaphorePermit, read: CatalogScan) -> TaskHandle<()> {
         let rows = self.rows.clone();
         runtime::spawn_blocking(move || {
-            // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
+            // Variables are dropped in reverse order: the rows are dropped before the permit is released.
             let _permit = place;
             let rows = rows;
             read(&rows);
@@ -548,13 +549,13 @@ pub(crate) fn storage(error: RowError) -> ReadError {
     ReadError::Storage { what: error.to_string() }
 }
 
-/// Reads of many rows at once on the blocking pool.
+/// The maximum number of concurrent catalog scans on the blocking pool.
 pub(crate) const SCANS_MAX: usize = 4;
 
-/// Calls of [`BlockReader::has_intact_copies`] at once.
+/// The maximum number of concurrent calls of [`BlockReader::has_intact_copies`].
 pub(crate) const CHECKS_MAX: usize = 4;
 
-/// Rows read on the caller's thread: fewer than a switch to another thread is worth.
+/// The maximum number of rows that are read on the caller's thread. So few aren't worth a thread switch.
 pub(crate) const LOOKED_UP_HERE_MAX: usize = 64;
 
 /// Waits before each repair of a read but the first, so that a disk that damages every copy causes no busy loop.
@@ -572,5 +573,5 @@ const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);
 /// Fewer blocks are looked up one by one, which needs no view of the catalog.
 const LOOKED_UP_TOGETHER_MIN: usize = 8;
 
-/// How long a put waits for a look at the existing copy. A slower disk doesn't prove that the copy is whole.
+/// How long a put waits for the check of the existing copy. If the disk is slower, the copy isn't assumed to be intact.
 const COPY_READ_TIMEOUT: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 //! Time since this node started, including time in which the machine slept.
 //!
-//! A proof of freshness grows old during sleep, too. Linux's monotonic clock stops then, so the boot-time clock is read
-//! as well. On other systems only the monotonic clock is read.
+//! A freshness proof also ages while the machine sleeps. Linux's monotonic clock stops then, so the boot-time clock is
+//! read as well. On other systems only the monotonic clock is read.
 
 use core::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The task of the scrub. Searches, passes, repairs and retries run side by side, so that a lost block stops none.
+//! The scrub's background task. Searches, passes, repairs and retries run concurrently, so that a lost block holds up
+//! none of them.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -105,7 +106,7 @@ async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
     }
 }
 
-/// Gives each queued block its first repair.
+/// Makes the first repair attempt for each queued block.
 async fn repair_queued(copies: &CopyChecker) {
     let mut changes = copies.reader.scrub.subscribe();
     let mut begun = BTreeSet::new();
@@ -164,14 +165,14 @@ async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
     Ok(())
 }
 
-/// The unrepairable blocks, a while after there are any.
+/// Waits until there are unrepairable blocks, and returns them after a pause.
 async fn unrepairable(copies: &CopyChecker) -> Vec<Multihash> {
     until(copies, |state| !state.kept.unrepairable.is_empty()).await;
     sleep(POLL_INTERVAL).await;
     copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
 }
 
-/// Rests for the time that `bytes` take at the policy's rate, or until the rate changes.
+/// Sleeps for the time that `bytes` take at the policy's rate, or until the rate changes.
 async fn pace(copies: &CopyChecker, bytes: u64) {
     let rate = copies.reader.scrub.borrow().policy.bytes_per_second;
     let rest = Duration::from_micros(bytes.saturating_mul(1_000_000) / rate);
@@ -189,5 +190,5 @@ const RETRIES_MAX: usize = 8;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ERROR_PAUSE: Duration = Duration::from_secs(10);
 
-/// Bounds the reads of retries that fail at once.
+/// The pause between retries, which limits the reads caused by retries that fail at once.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);

@@ -10,19 +10,19 @@ use blockraft_blocks::Multihash;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubCheckpoint {
     pub(crate) pass: Option<ScrubPass>,
-    /// The begin and the end of the last full pass, in seconds since 1970.
+    /// The start and end times of the last full pass, in seconds since 1970.
     pub(crate) last: Option<(u64, u64)>,
     /// Bad copies whose first repair hasn't ended.
     pub(crate) queued: BTreeSet<Multihash>,
     /// Bad copies whose repair has failed; none of them is in `queued`.
     pub(crate) unrepairable: BTreeSet<Multihash>,
-    /// Whether `unrepairable` had no room for a block, which only another pass can find again.
+    /// Whether `unrepairable` was too full for a block, which only another pass can find again.
     pub(crate) has_overflowed: bool,
     /// The CRC-32C of the damage that the block store reported at the last start.
     pub(crate) reported: Option<u32>,
 }
 
-/// A pass under way.
+/// A scrub pass in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScrubPass {
     pub(crate) kind: PassKind,
@@ -34,9 +34,9 @@ pub(crate) struct ScrubPass {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PassKind {
-    /// Follows known damage, whatever the policy.
+    /// A pass that runs because of known damage, regardless of the policy.
     Urgent,
-    /// Rests while the policy has no period.
+    /// A scheduled pass. It is suspended while the policy has no period.
     Periodic,
 }
 
@@ -52,10 +52,10 @@ impl ScrubCheckpoint {
         self.pass = Some(ScrubPass::new(PassKind::Urgent));
     }
 
-    /// Notes the damage that the block store reports at a start, in any wording that tells one damage from another.
+    /// Notes the damage that the block store reports at a start, in any wording that distinguishes different damage.
     ///
-    /// Only a report other than that of the previous start [begins a pass](Self::note_damage): a gap in a segment
-    /// outlasts the repair of its blocks.
+    /// Only a report that differs from the one at the previous start [begins a pass](Self::note_damage): a gap in a
+    /// segment remains after its blocks are repaired.
     pub fn note_report(&mut self, damage: Option<&str>) {
         let reported = damage.map(|damage| crc32c::crc32c(damage.as_bytes()));
         if reported.is_some() && reported != self.reported {

@@ -26,7 +26,7 @@ pub struct ScrubRun {
 pub struct ScrubStep {
     /// The blocks that the step checked.
     pub checked: u64,
-    /// The bad copies that are whole now.
+    /// The number of bad copies that were repaired.
     pub repaired: u64,
     /// The blocks that still have no good copy here.
     pub unrepairable: Vec<Multihash>,
@@ -100,7 +100,7 @@ impl ScrubRun {
         step.unrepairable.sort_unstable();
         let (done, rest) = page.entries.split_at(checked);
         cursor.checked = cursor.checked.saturating_add(step.checked);
-        // An incomplete pass fails in a step of its own, so that no finding is lost.
+        // An incomplete pass fails in a separate step, so that this step's findings aren't lost.
         let may_end = rest.is_empty() && cursor.begun != INCOMPLETE;
         cursor.after = if may_end { page.next } else { done.last().map(|(name, _)| *name) };
         self.cursor = cursor.after.is_some().then_some(cursor);
@@ -111,12 +111,13 @@ impl ScrubRun {
     }
 }
 
-/// Replaces the begin in the cursor of a pass that couldn't check all packs. The wire format has no field for that.
+/// Replaces the start time in the cursor of a pass that couldn't check all packs. The wire format has no field for
+/// that.
 const INCOMPLETE: u64 = u64::MAX;
 
 /// A step ends with the batch that reaches this cost, or this number of bad copies: a client waits for each step.
 const STEP_BYTES: u64 = 64 << 20;
 const STEP_REPAIRS: usize = 48;
 
-/// Batches of a run at once.
+/// The number of batches that a run checks concurrently.
 const SIDE_BY_SIDE: usize = 8;

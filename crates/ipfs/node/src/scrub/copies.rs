@@ -30,12 +30,12 @@ pub(crate) enum CheckDepth {
     Hash,
 }
 
-/// The bytes that hashing a block counts as.
+/// The cost of hashing a block, in bytes.
 pub(crate) fn hash_cost(row: &BlockRecord) -> u64 {
     u64::from(row.length).max(16 << 10)
 }
 
-/// Splits `rows` behind the first batch to hash, which is empty only if `rows` is.
+/// Splits `rows` after the first batch to hash, which is empty only if `rows` is.
 pub(crate) fn first_batch(rows: &RecordBatch) -> (&RecordBatch, &RecordBatch) {
     let mut bytes = 0;
     let fitting = rows.iter().take_while(|(_, row)| {
@@ -154,8 +154,8 @@ impl CopyChecker {
         self.read(names, depth).await?.map_err(|error| storage(&error))
     }
 
-    /// The store's answer, if there is one in time. A store on a disk reads and hashes on its own threads. A block in a
-    /// sound pack needs no copy.
+    /// The store's result, if it arrives in time. A disk-backed store reads and hashes on its own threads. A block in
+    /// an intact pack needs no copy.
     async fn read(&self, names: Vec<Multihash>, depth: CheckDepth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
         let blocks = &self.reader.blocks;
         let read = async move {
@@ -186,13 +186,13 @@ fn storage(error: &(dyn Error + 'static)) -> ReadError {
 
 const REREAD_PAUSE: Duration = Duration::from_millis(20);
 
-/// The other copies that are tried to tell a failing store from an unreadable copy.
+/// The maximum number of other copies that are read to distinguish a failing store from a single unreadable copy.
 const CONTROLS_MAX: usize = 32;
 
 /// Less than the data plane's limit, since reads and the log need repairs as well.
 const REPAIRS_MAX: usize = 64;
 
-/// Longer than the data plane tries.
+/// How long to wait for a repair. Longer than the data plane keeps trying.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// A batch ends with the block that reaches this cost.

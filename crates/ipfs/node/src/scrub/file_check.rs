@@ -1,16 +1,17 @@
-//! The owner's check of the files below a node's stores.
+//! A check of the files behind a node's stores, supplied by the program that runs the node.
 
 use core::fmt::Debug;
 
 use async_trait::async_trait;
 
-/// Looks for files that were removed while open: their stores read and write on, and lose all at the next start.
+/// Detects files that were deleted while open. Their store keeps reading and writing, but loses all of that data at the
+/// next start.
 #[async_trait]
 pub trait FileCheck: Debug + Send + Sync + 'static {
-    /// Looks now, and mends what can be mended. Each scrub on request begins with this call, and may cancel it.
+    /// Checks the files now, and repairs what it can. Each requested scrub begins with this call, and may cancel it.
     ///
     /// # Errors
-    /// What is still missing, and the cure.
+    /// A description of the files that are still missing, and how to fix that.
     async fn check(&self) -> Result<(), String>;
 
     /// Whether files are known to be missing. Must neither block nor call the node.

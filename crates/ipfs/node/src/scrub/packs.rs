@@ -79,7 +79,7 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
     if reader.bucket.prefix(&tier).await?.has(&pack).await? {
         return Ok(());
     }
-    // The blocks may have moved, and their old pack may be gone by right.
+    // The blocks may have moved to another pack, so their old pack may have been deleted legitimately.
     reader.catch_up().await?;
     if reader.rows.pack(pack.id)?.value.is_some_and(|now| now.live.blocks > 0 && !now.is_damaged) {
         warn!(key = format!("{}/{}", reader.bucket.prefix_name(&tier), pack_key(&pack)), "pack_missing");
@@ -90,5 +90,6 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
 
 const REQUESTS_MAX: usize = 32;
 
-/// Further packs are asked for in each step that meets them.
+/// The maximum number of packs that are remembered as checked. Further packs are checked again in every step that meets
+/// them.
 const REMEMBERED_MAX: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! The policy and the state of the scrub, with all decisions.
+//! The scrub's policy, state and decision logic.
 
 use core::num::NonZeroU64;
 use core::time::Duration;
@@ -18,11 +18,11 @@ use crate::scrub::file_check::FileCheck;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ScrubPolicy {
-    /// The time from the begin of a pass to the begin of the next, in whole seconds; 14 days by default.
+    /// The time from the start of one pass to the start of the next, in whole seconds; 14 days by default.
     ///
     /// With `None`, only known damage begins a pass.
     pub period: Option<Duration>,
-    /// The most that a pass reads on average; 8 MiB by default. A block counts as 16 KiB at least.
+    /// The maximum average read rate of a pass; 8 MiB by default. Each block counts as at least 16 KiB.
     pub bytes_per_second: NonZeroU64,
 }
 
@@ -39,7 +39,7 @@ impl Default for ScrubPolicy {
 pub struct ScrubStatus {
     /// The policy in force.
     pub policy: ScrubPolicy,
-    /// The blocks behind the background pass; `None` between passes.
+    /// The number of blocks that the background pass has covered so far; `None` between passes.
     pub progress: Option<u64>,
     /// The end of the last full pass.
     pub last_pass: Option<SystemTime>,
@@ -47,7 +47,7 @@ pub struct ScrubStatus {
     pub checked: u64,
     /// Damaged or missing copies found since the start of the node.
     pub damaged: u64,
-    /// Such copies that have become whole since the start of the node.
+    /// Damaged or missing copies repaired since the start of the node.
     pub repaired: u64,
     /// Blocks for which no peer has sent a good copy so far, counted up to 1,024.
     pub unrepairable: usize,
@@ -72,7 +72,8 @@ pub(crate) struct ScrubState {
     search_after: Option<Multihash>,
     /// Whether the blocks that the log named at the start are still being checked or repaired.
     pub(crate) is_repairing_log: bool,
-    /// Those of the blocks that still have no copy; `None` until all are checked, and while they are too many to list.
+    /// The blocks named by the log that still have no copy; `None` until all are checked, and while they are too many
+    /// to list.
     pub(crate) log_lacks: Option<Vec<Multihash>>,
     /// The unrepairable blocks that this process has found beyond the list; `None` if they exceed [`COMPARED_MAX`].
     unlisted: Option<BTreeSet<Multihash>>,
@@ -223,8 +224,8 @@ impl ScrubState {
         let is_urgent = |pass: &ScrubPass| pass.kind != PassKind::Periodic;
         // A last pass in the future means that the clock was wrong.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
-        // Space in a list that was full means that repairs may work again. An urgent pass may take days, so it
-        // postpones the search only until the list is empty.
+        // If a full list has space again, repairs may be working again. An urgent pass may take days, so it postpones
+        // the search only until the list is empty.
         let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
         if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
             kept.has_overflowed = false;
@@ -237,7 +238,7 @@ impl ScrubState {
         kept.pass.filter(|pass| is_urgent(pass) || period.is_some())
     }
 
-    /// Moves `pass` over `blocks` blocks to `next`, or ends the pass; unless another pass has taken its place.
+    /// Advances `pass` by `blocks` blocks to `next`, or ends it. Does nothing if another pass has replaced it.
     pub(crate) fn advance(&mut self, pass: ScrubPass, blocks: usize, next: Option<Multihash>, now: u64) {
         if self.kept.pass != Some(pass) {
             return;
@@ -261,7 +262,7 @@ impl ScrubState {
         self.kept.queued.len() < LISTED_MAX
     }
 
-    /// Queues a bad copy for repair, unless the copy is known. Callers look for [room](Self::has_capacity) first.
+    /// Queues a bad copy for repair, unless the copy is known. Callers check the [capacity](Self::has_capacity) first.
     pub(crate) fn found(&mut self, name: Multihash) {
         if !self.kept.unrepairable.contains(&name) && self.kept.queued.insert(name) {
             self.damaged += 1;
@@ -317,10 +318,11 @@ pub(crate) fn now() -> u64 {
     runtime::wall_clock().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs())
 }
 
-/// The most unrepairable blocks that are listed, and the length of the queue at which a pass waits.
+/// The maximum number of unrepairable blocks that are listed, and the length of the queue at which a pass waits.
 pub(crate) const LISTED_MAX: usize = 1_024;
 
-/// The most unrepairable blocks whose digest is reported. A snapshot with more lost blocks isn't installed either.
+/// The maximum number of unrepairable blocks whose digest is reported. A snapshot with more lost blocks isn't installed
+/// either.
 pub(crate) const COMPARED_MAX: usize = 65_536;
 
 const WARNINGS_PER_MINUTE_MAX: u64 = 10;

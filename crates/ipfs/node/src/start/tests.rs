@@ -29,7 +29,7 @@ use crate::parts::Parts;
 use crate::testing::settle::{WATCHDOG, eventually};
 use crate::testing::virtual_time;
 
-/// The storage of a lone node between its runs.
+/// The storage of a single node between its runs.
 pub(crate) struct Kept {
     pub(crate) disk: MemoryDisk,
     pub(crate) blocks: Arc<MemoryStore>,
@@ -62,7 +62,7 @@ impl Kept {
         Arc::strong_count(&self.table)
     }
 
-    /// The storage left by a lone node of `cluster` that took some blocks and compacted its log.
+    /// The storage left by a single node of `cluster` that stored some blocks and compacted its log.
     async fn after_a_life(cluster: u8) -> Self {
         let kept = Self::nothing();
         let mut config = single_node_config(cluster, 1);

@@ -1,4 +1,4 @@
-//! The place of a swarm in its node.
+//! The node's slot for an attached swarm.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -17,7 +17,8 @@ use crate::swarm::traits::Swarm;
 pub(crate) struct SwarmAttachment {
     /// Weak, since the swarm holds the node.
     pub(crate) swarm: Mutex<Option<(Weak<dyn Swarm>, SwarmConfig)>>,
-    /// Fetches that were ordered here a moment ago. A look at the records finds those that had no place.
+    /// Fetches that were just requested on this node. Those that don't get a slot are found later by a scan of the
+    /// fetch records.
     pub(crate) requested: Mutex<BTreeSet<PinId>>,
     pub(crate) has_fetch_requests: Notify,
     /// Notified when a fetch of this node ends.

@@ -8,17 +8,17 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 
-/// What a node does on the IPFS network. Addresses are multiaddresses as text, which the swarm checks.
+/// The node's settings for the IPFS network. Addresses are multiaddresses as text, which the swarm checks.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct SwarmConfig {
-    /// The folder for keys and remembered peers. The swarm creates the folder.
+    /// The directory for keys and remembered peers. The swarm creates it.
     pub folder: PathBuf,
     /// Whether pins fetch missing blocks.
     pub fetch: bool,
-    /// How long a fetch may stand still before it fails.
+    /// How long a fetch may go without progress before it fails.
     pub fetch_timeout: Duration,
-    /// The blocks that peers get.
+    /// Which blocks are served to peers.
     pub share: SharingPolicy,
     /// Whether shared pins are announced in the DHT.
     pub announce: bool,
@@ -26,7 +26,7 @@ pub struct SwarmConfig {
     pub announce_blocks: usize,
     /// The addresses to listen at.
     pub listen: Vec<String>,
-    /// The addresses that peers are told; by default those of `listen`.
+    /// The addresses that are advertised to peers; by default those of `listen`.
     pub addresses: Vec<String>,
     /// Peers that stay connected, and that every fetch asks.
     pub peers: Vec<String>,
@@ -42,17 +42,17 @@ pub struct SwarmConfig {
     pub routers: Vec<String>,
     /// Whether fetches ask all connected peers, who thereby learn the CIDs.
     pub ask_connected: bool,
-    /// The key of a closed network, in the format of Kubo's `swarm.key`. Only peers with this key connect.
+    /// The key of a private network, in the format of Kubo's `swarm.key`. Only peers with this key connect.
     pub key_file: Option<PathBuf>,
     /// Whether domain names resolve through DNSLink.
     pub dnslink: bool,
     /// The DNS server, in place of the system's.
     pub dns_server: Option<SocketAddr>,
-    /// Tells the blocks that are neither fetched, shared nor announced.
+    /// Returns true for blocks that must not be fetched, shared or announced.
     pub is_denied: Arc<dyn Fn(&Multihash) -> bool + Send + Sync>,
 }
 
-/// The blocks that peers get.
+/// Which blocks are served to peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SharingPolicy {
@@ -63,7 +63,7 @@ pub enum SharingPolicy {
     Marked,
     /// All blocks, pinned or not.
     All,
-    /// The blocks under all pins, except for the mutable folders and the pins of owners that may not share.
+    /// The blocks under all pins, except for MFS and the pins of owners that may not share.
     Pinned,
 }
 
@@ -104,5 +104,5 @@ impl fmt::Debug for SwarmConfig {
     }
 }
 
-/// The beginning of the names of [marked](SharingPolicy::Marked) pins.
+/// The name prefix of [marked](SharingPolicy::Marked) pins.
 pub const SHARED_PREFIX: &str = "public/";

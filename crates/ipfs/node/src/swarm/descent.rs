@@ -1,6 +1,6 @@
-//! The descent of a fetch: gets the missing blocks of the pin, and follows links at once, ahead of the pin.
+//! The DAG traversal of a fetch: gets the pin's missing blocks, and follows their links at once, ahead of the pin.
 //!
-//! A descent may forget links, since a later step of the pin names the missing blocks again.
+//! The traversal may drop links, since a later step of the pin reports the missing blocks again.
 
 use core::time::Duration;
 use std::collections::HashSet;
@@ -21,12 +21,12 @@ use crate::swarm::fetch::{FetchOutcome, RunningFetch, failed, usual};
 use crate::swarm::traits::FetchedBlock;
 
 impl RunningFetch<'_> {
-    /// Alternates between the steps of the pin and descents.
+    /// Alternates between advancing the pin and traversing the missing part of the DAG.
     pub(super) async fn work(&self) -> FetchOutcome {
         loop {
             let worked = match self.advance().await {
                 Ok(missing) if missing.is_empty() => continue,
-                // In the order of the pin, whose state shows only the first ones.
+                // Fetch in the pin's order, because the pin's state shows only the first missing blocks.
                 Ok(missing) => self.descend(missing.into_iter().rev().collect()).await,
                 Err(end) => Err(end),
             };
@@ -48,7 +48,7 @@ impl RunningFetch<'_> {
         let mut next_look = Instant::now() + MISSING_POLL_PERIOD;
         let mut has_news = false;
         loop {
-            // Blocks that nobody has take no place from the others.
+            // Blocks that no peer has don't count against the window, so they don't hold up the others.
             while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
                 && let Some(dag_node) = frontier.pop()
             {
@@ -89,7 +89,8 @@ impl RunningFetch<'_> {
                     next_look = Instant::now() + MISSING_POLL_PERIOD;
                     // Only the pin knows the links that were forgotten, or are below blocks that were present.
                     if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
-                        // The watch and the leader take steps too, and may have found further blocks.
+                        // The fetch's watchdog and the leader also advance the pin, and may have found more missing
+                        // blocks.
                         frontier = if has_news { self.advance().await? } else { self.progress.lock().missing.clone() };
                         has_news &= frontier.is_empty();
                     }
@@ -188,19 +189,19 @@ impl RunningFetch<'_> {
     }
 }
 
-/// A block before the put.
+/// A fetched block that hasn't been put yet.
 struct ReceivedBlock {
     dag_node: DagNodeId,
     fetched: FetchedBlock,
     links: Option<DagLinks>,
 }
 
-/// The blocks that a fetch asks for and stores at once, and about their bytes.
+/// The maximum number of blocks that a fetch requests and stores at once, and their approximate total size.
 const WINDOW_MAX: usize = 256;
 
 const WINDOW_BYTES: usize = 32 << 20;
 
-/// The blocks that a fetch waits for beside its window, since nobody seems to have them.
+/// The maximum number of blocks that a fetch waits for outside its window, because no peer seems to have them.
 const LACKING_MAX: usize = 1_024;
 
 const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
@@ -208,11 +209,11 @@ const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
 /// The batches of a fetch that are written at once.
 const WRITES_MAX: usize = 3;
 
-/// The expected length of a block before any has come.
+/// The expected length of a block before any has arrived.
 const FIRST_LENGTH: usize = 1 << 20;
 
-/// The links that a descent remembers.
+/// The maximum number of links that a traversal remembers.
 const FRONTIER_MAX: usize = 4_096;
 
-/// How often a fetch looks whether somebody has uploaded a block that it waits for.
+/// How often a fetch checks whether somebody has uploaded a block that it waits for.
 const UPLOAD_POLL_PERIOD: Duration = Duration::from_secs(2);

@@ -1,7 +1,7 @@
-//! The fetch of one pin: the common state of descent and watch.
+//! The fetch of one pin: the state that its DAG traversal and its watchdog share.
 //!
-//! The pin is the replicated list of work: a step tells the missing blocks. Collection spares the blocks below a moving
-//! pin, so a fetch needs no import. A block that is collected before its parent is stored is fetched again.
+//! The pin is the replicated work list: each step reports the missing blocks. GC spares the blocks below a pin that is
+//! making progress, so a fetch needs no import. A block that is collected before its parent is stored is fetched again.
 
 use core::error::Error;
 use core::time::Duration;
@@ -44,19 +44,19 @@ pub(super) enum FetchOutcome {
     /// The pin was removed.
     Gone,
     Failed(String),
-    /// The job is another member's now, or the node can't work.
+    /// Another member has taken over the job, or this node can't work on it.
     Interrupted,
 }
 
 pub(super) struct FetchProgress {
-    /// When a block was last stored, or the pin last moved.
+    /// When a block was last stored, or the pin last advanced.
     pub(super) at: Instant,
-    /// When and why the cluster has last failed since.
+    /// The time and reason of the last cluster failure since that progress.
     pub(super) obstacle: Option<(Instant, String)>,
     is_stuck: bool,
-    /// Whether blocks were stored since the watch last moved the pin.
+    /// Whether blocks were stored since the watchdog last advanced the pin.
     pub(super) has_stored: bool,
-    /// The missing blocks at the last look.
+    /// The missing blocks at the last check.
     pub(super) missing: Vec<DagNodeId>,
 }
 
@@ -91,14 +91,14 @@ impl<'a> RunningFetch<'a> {
         });
         let job = Mutex::new(job.clone());
         let fetch = Self { node, config, pin, root: found.cid, job, extent: found.extent, source, account, progress };
-        // A descent checks only absent blocks, and each search would ask the DHT for the root.
+        // Check the root too: the traversal checks only absent blocks, but each search would ask the DHT for the root.
         if !found.is_complete {
             fetch.check_allowed(&fetch.root)?;
         }
         Ok(fetch)
     }
 
-    /// Takes steps of the pin for a moment. Returns the missing blocks that stop the pin.
+    /// Advances the pin briefly. Returns the missing blocks that it is stuck on.
     pub(super) async fn advance(&self) -> Result<Vec<DagNodeId>, FetchOutcome> {
         match self.node.advance_pin(self.pin, STRETCH).await {
             Ok(PinProgress::Complete { .. }) => return Err(FetchOutcome::Complete),
@@ -125,7 +125,7 @@ impl<'a> RunningFetch<'a> {
         }
     }
 
-    /// Who was asked, and for which of several missing blocks.
+    /// Describes which sources were asked, and for which block if several are missing.
     pub(super) fn asked(&self) -> Vec<String> {
         let sought = self.source.sought().filter(|_| self.progress.lock().missing.len() > 1);
         sought.map(|cid| format!("for {}", usual(&cid))).into_iter().chain(self.source.asked()).collect()
@@ -162,7 +162,7 @@ impl From<ReadError> for FetchOutcome {
     }
 }
 
-/// The spelling that the front ends give a missing block.
+/// The CID version in which the front ends show a missing block.
 pub(super) fn usual(cid: &Cid) -> Cid {
     DagNodeId::of(cid).map_or_else(|| cid.clone(), |dag_node| PinRoot::any(dag_node).cid())
 }

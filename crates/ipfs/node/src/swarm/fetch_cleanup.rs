@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::swarm::fetch_records::{FetchNotes, JOBS, NOTES, PAGE, pin_of};
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 
-/// The place of a leader in the records of fetches.
+/// The leader's cursors in the fetch records.
 pub(crate) struct FetchCleaner {
     stall_detector: StalledFetchDetector,
     after: Option<Label>,
@@ -22,7 +22,7 @@ impl FetchCleaner {
         Self { stall_detector: StalledFetchDetector::of(SILENCE), after: None }
     }
 
-    /// Looks at a page of jobs and a page of notes. Returns whether any records may be left.
+    /// Checks a page of jobs and a page of notes. Returns whether any records may be left.
     pub(crate) async fn clean_up(&mut self, node: &Node) -> bool {
         for (pin, job) in self.stall_detector.look(node).await {
             job.fail(node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
@@ -53,5 +53,6 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
     }
 }
 
-/// Long after a member that fetches would have taken the job over, and longer than a restart.
+/// How long a job must be inactive before it is ended. Much longer than a takeover by another fetching member, and
+/// longer than a restart.
 const SILENCE: Duration = Duration::from_secs(30);

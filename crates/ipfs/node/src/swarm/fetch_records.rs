@@ -1,4 +1,4 @@
-//! The replicated state of fetches, as references. Any member can tell the state of a fetch, and take it over.
+//! The replicated state of fetches, as references. Any member can report the state of a fetch, and take it over.
 //!
 //! | reference | record |
 //! |---|---|
@@ -28,13 +28,15 @@ use crate::token::TokenUsage;
 pub(super) struct UnfinishedFetch {
     /// The member that fetches.
     pub(super) node: NodeId,
-    /// The name of the token that pays, and its usage of no bytes, which tells the token from a later one of that name.
+    /// The name of the token that pays, and an empty usage record that distinguishes the token from a later one with
+    /// the same name.
     pub(super) payer: Option<(String, TokenUsage)>,
-    /// The number of repeated orders. A repeated order changes the record, so a fetch that is about to fail can't end the job.
+    /// How often the fetch was requested again. Each repeated request changes the record, so a fetch that is about to
+    /// fail can't end the job.
     pub(super) repeats: u32,
 }
 
-/// The notes of a fetch, by their names behind the pin.
+/// The notes of a fetch, keyed by the part of their name that follows the pin id.
 #[derive(Clone, Debug)]
 pub(super) struct FetchNotes {
     pin: PinId,
@@ -49,7 +51,7 @@ pub(super) enum TextNoteKind {
 }
 
 impl UnfinishedFetch {
-    /// The job of a pin. The record of a newer release counts as none.
+    /// The job of a pin. A record written by a newer release is treated as absent.
     pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Option<Self>, ReadError> {
         Ok(node.reference(label(format!("{JOBS}{pin}")), consistency).await?.value.as_ref().and_then(Self::of))
     }
@@ -58,7 +60,8 @@ impl UnfinishedFetch {
         reference.target.record().ok()
     }
 
-    /// The next page of this node's replica, each job with the index of its last change. After the last page comes the first.
+    /// The next page of jobs in this node's replica, each with the index of its last change. Wraps around after the
+    /// last page.
     pub(super) async fn page(node: &Node, after: &mut Option<Label>) -> Vec<(PinId, Self, LogIndex)> {
         let Ok(page) = node.references(JOBS.to_owned(), after.take(), PAGE, Consistency::Local).await else {
             return Vec::new();
@@ -70,7 +73,7 @@ impl UnfinishedFetch {
             .collect()
     }
 
-    /// Ends the job with a reason, which is there before the job goes.
+    /// Ends the job as failed. The reason is recorded before the job is deleted.
     pub(super) async fn fail(&self, node: &Node, pin: PinId, reason: &str, asked: &[String]) {
         let Ok(notes) = FetchNotes::read(node, pin, Consistency::Linearizable).await else { return };
         if notes.set_lines(node, TextNoteKind::Asked, asked).await.is_ok()
@@ -120,7 +123,7 @@ impl FetchNotes {
         self.lines(text).iter().eq(lines.iter().take(LINES_MAX).map(|line| beginning(line)))
     }
 
-    /// Adds origins. Earlier origins go as far as the room demands.
+    /// Adds origins, and drops earlier ones if the limit requires it.
     pub(super) async fn add_origins(&self, node: &Node, origins: &[String]) -> Result<(), ReferenceError> {
         let earlier = self.origins();
         let all = origins.iter().chain(earlier.iter().filter(|origin| !origins.contains(origin))).take(ORIGINS_MAX);
@@ -218,13 +221,13 @@ const ORIGIN: &str = "origin/";
 /// As many as the Pinning Service API allows.
 pub(super) const ORIGINS_MAX: usize = 20;
 
-/// The rest of a label is for the prefix and the pin.
+/// The maximum length of an origin. The rest of a label is needed for the prefix and the pin id.
 pub(super) const ORIGIN_BYTES_MAX: usize = 190;
 
-/// The numbers of lines have one digit, so that the names sort.
+/// Line numbers have one digit, so that the note names sort correctly.
 const LINES_MAX: usize = 10;
 
-/// More than a fetch has, even after concurrent orders.
+/// More notes than a fetch can have, even after concurrent requests.
 const NOTES_MAX: usize = 256;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Orders to fetch the blocks of a pin, and their state.
+//! Requests to fetch the blocks of a pin, and their state.
 
 use core::pin::pin;
 use core::time::Duration;
@@ -22,7 +22,7 @@ use crate::runtime;
 use crate::swarm::fetch_records::{FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind, UnfinishedFetch};
 use crate::token::{Token, TokenName, TokenUsage};
 
-/// Where a fetch looks first, and who pays.
+/// The origins that a fetch tries first, and the token that pays.
 #[derive(Clone, Debug, Default)]
 pub struct FetchRequest {
     origins: Vec<String>,
@@ -36,9 +36,10 @@ pub struct FetchRequest {
 pub struct FetchState {
     /// The member that fetches; `None` after a failure.
     pub node: Option<NodeId>,
-    /// Why the fetch failed. A new order begins it again.
+    /// Why the fetch failed. A new request restarts it.
     pub failure: Option<String>,
-    /// Who was asked for a missing block, each with the answer. Empty unless the fetch is stuck or has failed.
+    /// The sources that were asked for a missing block, each with its response. Empty unless the fetch is stuck or has
+    /// failed.
     pub asked: Vec<String>,
 }
 
@@ -49,22 +50,22 @@ pub enum FetchError {
     /// This node doesn't fetch.
     #[error("this node fetches no blocks from the IPFS network: set swarm_fetch = true in its blockraft.toml")]
     Off,
-    /// An origin is wrong.
+    /// An origin is invalid.
     #[error("{reason}")]
     Origin {
-        /// The origin and its fault.
+        /// The origin, and what is wrong with it.
         reason: String,
     },
     /// The fetch has ended without all blocks. The incomplete pin stays.
     #[error("{reason}")]
     Failed {
-        /// The reason, and who was asked.
+        /// The reason, and the sources that were asked.
         reason: String,
     },
-    /// The wait has ended, and the fetch hasn't.
+    /// The node is stopping, so the wait ended before the fetch did.
     #[error("the node is stopping; the fetch continues on another member, or after the restart")]
     Stopping,
-    /// The pin or the order failed.
+    /// The pin or the pin request failed.
     #[error(transparent)]
     Pin(#[from] PinError),
 }
@@ -104,7 +105,7 @@ impl FetchRequest {
 }
 
 impl FetchState {
-    /// The failure and who was asked, as one sentence; `None` while blocks arrive.
+    /// The failure and the sources that were asked, as one sentence; `None` while blocks arrive.
     #[must_use]
     pub fn details(&self) -> Option<String> {
         let asked = (!self.asked.is_empty()).then(|| format!("asked {}", self.asked.join("; ")));
@@ -118,7 +119,7 @@ impl PinSet {
     ///
     /// Call [`add`](Self::add) first: that call checks the metadata of an existing pin, and needs no fetch for present blocks.
     ///
-    /// The order outlasts a dropped future: a disconnect leaves no pin without a fetch.
+    /// The request continues if the future is dropped, so a disconnect can't leave a pin without a fetch.
     ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
@@ -145,10 +146,11 @@ impl PinSet {
         ordering.await.map_err(|_| PinError::from(UNRECORDED))?
     }
 
-    /// Has this node fetch the missing blocks of an [order](Self::pin_request). Another member goes on if this one dies.
+    /// Has this node fetch the missing blocks of a [pin request](Self::pin_request). Another member continues if this
+    /// one dies.
     ///
-    /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the origins and
-    /// its whole time again, and keeps its payer.
+    /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the
+    /// origins, restarts its timeout, and keeps its payer.
     ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
@@ -159,7 +161,7 @@ impl PinSet {
         }
         let notes = FetchNotes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
-        // The earlier answers may concern other origins.
+        // The earlier responses may concern other origins.
         notes.set_lines(node, TextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.requested.lock();
@@ -170,7 +172,7 @@ impl PinSet {
         Ok(())
     }
 
-    /// The state of a pin's fetch; `None` if none was ordered, and after the pin's completion.
+    /// The state of a pin's fetch; `None` if none was requested, or once the pin is complete.
     ///
     /// Read the pin afterwards, since its fetch may end at any moment.
     ///
@@ -238,7 +240,7 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) 
             changed => return changed.map_err(unwritten),
         }
     }
-    // Other orders have just renewed the job.
+    // Concurrent requests have just renewed the job.
     Ok(())
 }
 
@@ -255,5 +257,5 @@ const ATTEMPTS_MAX: usize = 8;
 
 const ORDERED_MAX: usize = 1_024;
 
-/// How often a wait looks at a fetch of another member.
+/// How often a waiting caller polls a fetch that runs on another member.
 const LOOK_PAUSE: Duration = Duration::from_millis(250);

@@ -20,7 +20,7 @@ use crate::swarm::fetch_records::{FetchNotes, UnfinishedFetch, beat_label, recor
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 use crate::task_handle::TaskHandle;
 
-/// Keeps a task for each job of this node, as far as there are places.
+/// Runs a task for each job of this node, up to the concurrency limit.
 pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     let attachment = &node.shared.swarm;
     let me = node.shared.identity.node;
@@ -34,7 +34,7 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
         tokio::select! {
             biased;
             Some(ended) = tasks.next() => {
-                // After a panic the pin keeps its place, and so isn't tried again.
+                // After a panic, the pin keeps its slot, and so isn't retried.
                 running.retain(|pin| ended.as_ref().ok() != Some(pin));
                 attachment.ended.notify_waiters();
             }
@@ -59,8 +59,8 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     }
 }
 
-/// Works on a pin's job if the job is this node's, and records the end. After a failure of the cluster the job stays, and
-/// the next look finds it again.
+/// Works on a pin's job if the job is this node's, and records the outcome. After a failure of the cluster the job
+/// stays, and the next scan finds it again.
 async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
     let Ok(Some(job)) = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await else { return };
     if job.node != node.shared.identity.node {
@@ -96,7 +96,7 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
     }
 }
 
-/// Shows the other members that this node's fetches go on.
+/// Sends a heartbeat that shows the other members that this node's fetches are still running.
 pub(crate) async fn beat(node: &Node) {
     let name = beat_label(node.shared.identity.node);
     loop {
@@ -113,7 +113,8 @@ pub(crate) async fn beat(node: &Node) {
     }
 }
 
-/// Takes the jobs of silent members. The earlier member ends its task when it sees the change.
+/// Takes over the jobs of members whose heartbeat has stopped. The previous member ends its task when it sees the
+/// change.
 pub(crate) async fn take_over(node: &Node) {
     let me = node.shared.identity.node;
     let mut silence = StalledFetchDetector::of(SILENCE);
@@ -129,7 +130,7 @@ pub(crate) async fn take_over(node: &Node) {
     }
 }
 
-/// Fetches that a node runs at once. Further ones wait for a place.
+/// The maximum number of fetches that a node runs at once. Further ones wait for a free slot.
 const RUNNING_MAX: usize = 512;
 
 const POLL_PERIOD: Duration = Duration::from_secs(1);

@@ -27,7 +27,7 @@ pub(crate) struct KeyRequestRouter {
     report: Mutex<Option<(KeyReport, KeyProblems)>>,
 }
 
-/// What is wrong with a member's keys, apart from missing ones.
+/// Problems with a member's IPNS keys, other than missing keys.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct KeyProblems {

@@ -14,7 +14,8 @@ use crate::read::reader::BlockReader;
 pub(crate) struct PinSearches {
     pub(crate) marked: Arc<PublicBlocks>,
     pub(crate) pinned: Arc<PublicBlocks>,
-    /// Places, and the reads that a search has there. One of the reader's places for scans stays free for clients.
+    /// Two search lanes, each with its permits and the number of reads that a search may make in it. One of the
+    /// reader's scan permits stays free for clients.
     lanes: [(Arc<Semaphore>, usize); 2],
 }
 
@@ -36,7 +37,7 @@ impl PinSearches {
             let permit = permits.acquire_owned().await;
             let blocks = Arc::clone(blocks);
             let search = reader.look_up(Consistency::Local, move |rows| {
-                // The search outlives a caller that leaves.
+                // The search holds the permit itself, because it continues if the caller is cancelled.
                 let _index = permit;
                 blocks.contains(rows, &multihash, reads_max)
             });

@@ -14,7 +14,7 @@ use crate::swarm::fetch_records::{UnfinishedFetch, beat_label};
 #[derive(Debug)]
 pub(super) struct StalledFetchDetector {
     time: Duration,
-    /// The applied index at each recent look.
+    /// The applied index at each recent check.
     applied: VecDeque<(Instant, LogIndex)>,
     after: Option<Label>,
 }
@@ -24,7 +24,8 @@ impl StalledFetchDetector {
         Self { time, applied: VecDeque::new(), after: None }
     }
 
-    /// The jobs on the next page that have stayed unchanged for the time, like the counter of their member.
+    /// The jobs on the next page for which both the job and its member's heartbeat counter have been unchanged for the
+    /// whole timeout.
     pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, UnfinishedFetch)> {
         if node.current_leader().is_none() {
             // No member can raise its counter meanwhile.

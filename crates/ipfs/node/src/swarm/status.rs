@@ -1,4 +1,4 @@
-//! What a swarm tells about itself.
+//! The status that a swarm reports.
 
 /// The identity and the counters of a swarm. Counters begin at the node's start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,11 +28,11 @@ pub struct SwarmStatus {
     pub announced: u64,
     /// Known keys that wait for their announcement.
     pub announce_backlog: u64,
-    /// Blocks that this round doesn't announce, for lack of budget. Blocks below them aren't counted.
+    /// Blocks that this round doesn't announce, because its budget is used up. Blocks below them aren't counted.
     pub announce_left_out: u64,
     /// IPNS records stored in the DHT.
     pub published: u64,
-    /// What an operator should look at, as sentences.
+    /// Problems that need an operator's attention, as sentences.
     pub problems: Vec<String>,
 }
 
@@ -44,7 +44,7 @@ pub struct SwarmPeer {
     pub id: String,
     /// The remote address, without the peer id.
     pub address: String,
-    /// Whether the peer has dialled.
+    /// Whether the peer opened the connection.
     pub is_inbound: bool,
 }
 
@@ -68,7 +68,7 @@ pub struct SwarmKey {
 pub struct FetchCounts {
     /// Pins that the node fetches now.
     pub running: u64,
-    /// Those of them that have waited some seconds for a block.
+    /// Running fetches that have waited several seconds for a block.
     pub stuck: u64,
     /// Fetches that completed their pin.
     pub completed: u64,

@@ -1,4 +1,4 @@
-//! What a node and its front ends ask of the IPFS network.
+//! The traits through which a node and its front ends use the IPFS network.
 
 use core::any::Any;
 use core::fmt::Debug;
@@ -26,7 +26,7 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Closes the connections to the peer of an address, and returns the peer's id.
     async fn disconnect(&self, address: &str) -> Result<String, SwarmError>;
 
-    /// Whether peers get this block now.
+    /// Whether this block is currently served to peers.
     async fn shares(&self, name: Multihash) -> bool;
 
     /// The part of an origin that a fetch can use: the address, or the peer id alone if the address can't be dialled.
@@ -35,7 +35,7 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// The text is no multiaddress with a peer id.
     fn usable_origin(&self, origin: &str) -> Result<String, SwarmError>;
 
-    /// The source for one fetch, of the graph below `root`.
+    /// The block source for one fetch of the DAG below `root`.
     fn source(&self, root: &Cid) -> Box<dyn BlockSource>;
 
     /// This node's keys, and the published keys that the node lacks. `self` is the key of the node's peer id.
@@ -71,11 +71,11 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// After [`SwarmErrorKind::Unreachable`] the reference is published, and the record follows later.
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError>;
 
-    /// Ends the publishing under a key. The last record stays in the DHT until its end.
+    /// Stops publishing under a key. The last record stays in the DHT until it expires.
     async fn unpublish(&self, key: &str) -> Result<SwarmKey, SwarmError>;
 
     /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
-    /// resolve without the network. Other answers may come from a cache, if `may_be_cached`.
+    /// resolve without the network. Other results may come from a cache, if `may_be_cached`.
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError>;
 
     /// Resolves an IPNS name that this cluster publishes. All other names are [absent](SwarmErrorKind::Absent).
@@ -98,7 +98,7 @@ pub trait BlockSource: Debug + Send + Sync {
     /// Asks until somebody sends the block. Many calls run at once.
     async fn get(&self, cid: &Cid) -> FetchedBlock;
 
-    /// Who was asked for a block that hasn't come, each with the answer.
+    /// The sources that were asked for a block that hasn't arrived, each with its response.
     fn asked(&self) -> Vec<String>;
 
     /// The number of running calls of [`get`](Self::get) whose block nobody seems to have.
@@ -121,7 +121,7 @@ pub struct FetchedBlock {
 }
 
 impl FetchedBlock {
-    /// `reservation` is dropped once the block is stored, so that a source can bound the bytes in memory.
+    /// `reservation` is dropped once the block is stored, so that a source can limit the bytes in memory.
     pub fn new(block: Block, reservation: impl Any + Send + Sync) -> Self {
         Self { block, _reservation: Box::new(reservation) }
     }
@@ -153,7 +153,7 @@ impl Publishing {
     /// Checks the options.
     ///
     /// # Errors
-    /// The lifetime is below a minute, a time is over ten years, or the sequence has no room to grow.
+    /// The lifetime is below a minute, a time is over ten years, or the sequence number is too high to be incremented.
     pub fn check(&self) -> Result<(), SwarmError> {
         if self.sequence.is_some_and(|sequence| sequence > 1 << 62) {
             return Err(SwarmErrorKind::Invalid.because("the sequence number of a record is 2^62 at most"));
@@ -180,7 +180,7 @@ impl Default for Publishing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedIpnsName {
-    /// `/ipfs/CID`, perhaps with a path behind.
+    /// `/ipfs/CID`, possibly followed by a path.
     pub path: String,
     /// How long the value may be cached.
     pub ttl: Duration,
@@ -199,7 +199,7 @@ impl ResolvedIpnsName {
 #[error("{message}")]
 #[non_exhaustive]
 pub struct SwarmError {
-    /// What the caller can do.
+    /// The kind of failure, which shows what the caller can do about it.
     pub kind: SwarmErrorKind,
     /// The reason with all causes, for people.
     pub message: String,
@@ -217,7 +217,7 @@ pub enum SwarmErrorKind {
     Off,
     /// The key, reference or name wasn't found.
     Absent,
-    /// No peer answered. A later attempt may succeed.
+    /// No peer responded. A later attempt may succeed.
     Unreachable,
     /// The cluster or the disk failed. A later attempt may succeed.
     Failed,

@@ -1,4 +1,4 @@
-//! The watch over a fetch: moves the pin, reports a standstill, and ends a fetch that mustn't go on.
+//! The watchdog of a fetch: advances the pin, reports a stall, and ends a fetch that must not continue.
 
 use core::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
 use crate::swarm::fetch_records::{FetchNotes, TextNoteKind, UnfinishedFetch};
 
 impl RunningFetch<'_> {
-    /// Lets the pin follow a long descent, reports a standstill, and ends the fetch at the timeout or a denied root.
+    /// Advances the pin during a long traversal, reports a stall, and ends the fetch on a timeout or a denied root.
     pub(super) async fn watch(&self) -> FetchOutcome {
         let mut held = None;
         let mut reported = None;
@@ -20,7 +20,7 @@ impl RunningFetch<'_> {
             sleep(WATCH_PERIOD).await;
             match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
                 Ok(()) => {}
-                // The descent counts its last blocks, and then finds the pin complete.
+                // Leave this to the traversal, which counts its last blocks, and then finds the pin complete.
                 Err(FetchOutcome::Complete) => continue,
                 Err(end) => return end,
             }
@@ -50,7 +50,7 @@ impl RunningFetch<'_> {
         }
     }
 
-    /// Ends the fetch if the job is another member's. A repeated order restarts the timeout.
+    /// Ends the fetch if another member has taken over the job. A repeated request restarts the timeout.
     async fn follow_job(&self) -> Result<(), FetchOutcome> {
         let Ok(job) = UnfinishedFetch::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
         let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(FetchOutcome::Interrupted)?;
@@ -60,7 +60,7 @@ impl RunningFetch<'_> {
         Ok(())
     }
 
-    /// Takes steps if the pin can go on. `held` is the number of the pin's blocks at the last call.
+    /// Advances the pin if it can make progress. `held` is the number of the pin's blocks at the last call.
     async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), FetchOutcome> {
         let pins = self.node.pin_set();
         let has_stored = core::mem::take(&mut self.progress.lock().has_stored);
@@ -80,7 +80,8 @@ impl RunningFetch<'_> {
         Ok(())
     }
 
-    /// Takes new origins, and records changed lines. Each report is a write of the cluster, so reports keep a distance.
+    /// Picks up new origins, and records changed status lines. Each report is a replicated write, so reports are
+    /// rate-limited.
     async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
         let Ok(notes) = FetchNotes::read(self.node, self.pin, Consistency::Local).await else { return };
         self.source.add_origins(&notes.origins());

@@ -1,4 +1,4 @@
-//! The tasks of a lone node.
+//! The tasks of a single node.
 
 use core::error::Error;
 use core::future::pending;

@@ -11,7 +11,7 @@ pub enum BucketError {
     /// The request needs an attached bucket.
     #[error("the cluster has no bucket, or is detaching it: run `blockraft bucket attach`")]
     NotAttached,
-    /// A cluster has one bucket.
+    /// Another bucket is already attached, and a cluster can have only one.
     #[error("the cluster uses {address}: detach that bucket first, or see `blockraft bucket move --help`")]
     OtherBucket {
         /// The bucket in use.
@@ -34,7 +34,7 @@ pub enum BucketError {
         /// The member.
         node: NodeId,
     },
-    /// A detachment would fill the local room of a member.
+    /// Detaching the bucket would exceed a member's local capacity.
     #[error("node {node} lacks the space for all {bytes} bytes of blocks: remove or raise `local_bytes` on every node")]
     NoSpace {
         /// The member.
@@ -42,13 +42,13 @@ pub enum BucketError {
         /// The bytes of all blocks.
         bytes: u64,
     },
-    /// A purge has to remove objects from before a forced recovery or a takeover.
+    /// A purge would have to remove objects from before a forced recovery or a takeover, which must be adopted first.
     #[error("the bucket has objects from before a forced recovery or a takeover: run `blockraft bucket adopt` first")]
     AwaitsAdoption,
     /// Another request has changed the bucket meanwhile.
     #[error("another request changed the bucket meanwhile: look at `blockraft bucket status`")]
     Outdated,
-    /// No quorum answered. The request may have taken effect.
+    /// No quorum responded. The request may have taken effect.
     #[error("{what}")]
     Unavailable {
         /// The failure.

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 use crate::runtime;
 use crate::tiering::counting_store::CountingStore;
 
-/// Turns the address of a bucket into an object store, with this node's keys.
+/// Turns the address of a bucket into an object store, with this node's credentials.
 #[async_trait]
 pub trait BucketOpener: Debug + Send + Sync + 'static {
     /// Opens the store. The node calls this method again after each failed request, so renewed keys take effect.
@@ -34,12 +34,13 @@ pub(crate) struct Bucket {
     pub(crate) policy: Mutex<ColdPolicy>,
     pub(crate) gauge: Arc<TieringState>,
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
-    /// Places for the repairs that failed cold reads begin.
+    /// Permits for the repairs that are started by failed cold reads.
     pub(crate) repairs: Arc<Semaphore>,
-    /// When an adoption last called the old cluster. Locked while it waits for a response.
+    /// When a bucket adoption last checked for running members of the old cluster. Locked while it waits for a
+    /// response.
     pub(crate) called_at: tokio::sync::Mutex<Option<Instant>>,
     opened: Mutex<Option<OpenedBucket>>,
-    /// Held while the folder is opened: concurrent callers share the result.
+    /// Held while the prefix is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
 }
 
@@ -71,12 +72,12 @@ impl Bucket {
         *self.opened.lock() = None;
     }
 
-    /// Gives the node's owner a moment after the start to set the opener.
+    /// Waits briefly after the start, so that the program that runs the node can set the opener.
     pub(crate) async fn await_opener(&self) {
         drop(timeout(OPENER_TIMEOUT, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
     }
 
-    /// The cluster's folder. After a failure, the bucket is opened anew.
+    /// The cluster's prefix in the bucket. After a failure, the bucket is opened again.
     pub(crate) async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
         if let Some(known) = self.known(tier.id) {
             return known;
@@ -95,7 +96,8 @@ impl Bucket {
         prefix
     }
 
-    /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
+    /// Writes the cluster's marker to the prefix of an attachment. The `live` packs distinguish the right server from a
+    /// wrong one.
     pub(crate) async fn mark_prefix(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
         let prefix = self.unchecked(tier, Arc::default()).await?;
         prefix.repair_marker(live).await.map(|()| prefix)
@@ -146,10 +148,10 @@ impl Bucket {
     }
 }
 
-/// The least beats between two attempts to open the bucket.
+/// The minimum number of beats between two attempts to open the bucket.
 const REOPEN_BEATS: u32 = 5;
 
-/// A quarter of the data plane's places, by default.
+/// The maximum number of repairs for cold reads: by default, a quarter of the data plane's repair slots.
 const REPAIRS_MAX: usize = 64;
 
 const OPENER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,7 +1,7 @@
-//! The blocks that are on their way from packs, or have just arrived.
+//! A cache of the blocks that are being read from packs, or have just been read.
 //!
-//! Only blocks that somebody has named are fetched. Neighbours that are named at about the same time share a request,
-//! and a request ends when nobody holds a [`CacheClaim`] on its blocks.
+//! Only requested blocks are fetched. Neighbouring blocks that are requested at about the same time share one bucket
+//! request, which is cancelled once nobody holds a [`CacheClaim`] on its blocks.
 
 use core::fmt;
 use core::ops::Range;
@@ -23,13 +23,13 @@ use crate::runtime;
 
 pub(crate) struct BucketReadCache {
     state: Mutex<CacheState>,
-    /// The KiB that requests may have under way.
+    /// The budget for requests in flight, in KiB.
     budget: Semaphore,
-    /// The KiB that all read-ahead may hold.
+    /// The budget for all read-ahead, in KiB.
     ahead: Arc<Semaphore>,
 }
 
-/// Keeps the request for a block going, and then its bytes in memory.
+/// Keeps the request for a block running, and afterwards keeps the block's bytes in memory.
 pub(crate) type CacheClaim = Arc<FetchedBytes>;
 
 /// The bytes, and whether they came with the request of another block.
@@ -37,22 +37,22 @@ type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdE
 
 #[derive(Default)]
 struct CacheState {
-    /// By pack and offset. The stamp of a pack is never used again, also after a detachment.
+    /// Keyed by pack and offset. The position that identifies a pack is never reused, even after a detachment.
     claims: BTreeMap<(CommandPosition, u64), Weak<FetchedBytes>>,
-    /// The length of `claims` after the last removal of ended ones.
+    /// The length of `claims` after the last removal of dropped claims.
     swept: usize,
     /// Awaited blocks without a request yet.
     gathered: Vec<RangeRequest>,
-    /// The last blocks that were read, with their cost in bytes. They bridge the time until the local copy.
+    /// The most recently read blocks, with their cost in bytes. They serve reads until the local copy is stored.
     recent: VecDeque<(CacheClaim, u64)>,
     recent_bytes: u64,
     /// When bytes last arrived.
     moved_at: Option<Instant>,
     /// When a request was last found slow.
     slow_at: Option<Instant>,
-    /// The bytes of all the node's reads from the bucket when it fell silent.
+    /// The total bytes that the node had read from the bucket when the bucket became unresponsive.
     silent_at: Option<u64>,
-    /// A request to a silent bucket that outlives its reader. Its answer ends the silence.
+    /// A request to an unresponsive bucket that outlives its reader. Its response marks the bucket as responsive again.
     probe: Option<CacheClaim>,
 }
 
@@ -72,7 +72,8 @@ impl Default for BucketReadCache {
 }
 
 impl BucketReadCache {
-    /// The bytes of a block, or `None` if the pack is missing or too short; and whether no request began for them.
+    /// Returns the bytes of a block (`None` if the pack is missing or too short), and whether they were obtained
+    /// without a new request.
     pub(crate) async fn read(
         self: &Arc<Self>,
         prefix: &BucketPrefix,
@@ -99,7 +100,7 @@ impl BucketReadCache {
         Ok((bytes, is_known || is_shared))
     }
 
-    /// Forgets a block, and reads it by itself.
+    /// Drops a block from the cache, and reads it again with a separate request.
     pub(crate) async fn read_anew(
         &self,
         prefix: &BucketPrefix,
@@ -130,9 +131,11 @@ impl BucketReadCache {
         Some((claims, capacity))
     }
 
-    /// The result of `work`; `None` at `end`, unless blocks arrive. Then the wait ends `stall_timeout` after their last bytes.
+    /// Returns the result of `work`, or `None` at `end`. While blocks keep arriving, the wait is extended until
+    /// `stall_timeout` after their last bytes.
     ///
-    /// The bytes of all readers count, since a read may wait for its turn. The object store ends a single stalled request.
+    /// The bytes of all readers count, since a read may be queued behind others. The object store times out an
+    /// individual stalled request.
     pub(crate) async fn while_moving<T>(
         &self,
         mut end: Instant,
@@ -164,7 +167,8 @@ impl BucketReadCache {
         state.silent_at.is_some()
     }
 
-    /// Waits a moment for further blocks: those of one batch come one by one, each after a look at the disk.
+    /// Waits briefly for more blocks, because those of one batch are requested one by one, each after a check of the
+    /// local disk.
     async fn gather(self: Arc<Self>) {
         for _ in 0..GATHER_PAUSES_MAX {
             let count = self.state.lock().gathered.len();
@@ -177,7 +181,8 @@ impl BucketReadCache {
         self.request(wanted);
     }
 
-    /// Begins a request for each run of neighbours. The gaps in a run add at most an eighth to its blocks and their heads.
+    /// Starts a request for each run of neighbouring blocks. The gaps in a run add at most an eighth to the size of its
+    /// blocks and their headers.
     fn request(self: &Arc<Self>, mut wanted: Vec<RangeRequest>) {
         wanted.sort_by_key(|block| (block.pack.id, block.range.start));
         let allowance = |block: &RangeRequest| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
@@ -233,7 +238,7 @@ impl BucketReadCache {
                 state.slow_at = Some(now);
             }
         };
-        // Some stores tell nothing before the end.
+        // Some object stores report no progress until the read is complete.
         Ok(prefix.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
     }
 }
@@ -277,7 +282,7 @@ impl CacheState {
     }
 }
 
-/// Whether the bytes have come; `None` while the request is under way.
+/// Whether the bytes have arrived; `None` while the request is in flight.
 fn outcome(arrival: &FetchedBytes) -> Option<bool> {
     arrival.clone().now_or_never().map(|arrived| matches!(arrived, Ok(Ok((Some(_), _)))))
 }
@@ -290,20 +295,20 @@ const AHEAD_KIB_MAX: usize = 48 << 10;
 
 const UNDER_WAY_KIB_MAX: u64 = 48 << 10;
 
-/// So at most 96 requests are under way.
+/// The minimum budget that a request takes, which limits the requests in flight to 96.
 const REQUEST_KIB_MIN: u64 = 512;
 
-/// 8 MiB of blocks, with their heads.
+/// 8 MiB of blocks, with their headers.
 const REQUEST_BYTES_MAX: u64 = (8 << 20) + (64 << 10);
 
-/// The bytes in front of a block in a pack.
+/// The maximum size of the header in front of a block in a pack.
 const HEAD_BYTES_MAX: u64 = 80;
 
 const GATHER_PAUSE: Duration = Duration::from_millis(1);
 
 const GATHER_PAUSES_MAX: u32 = 4;
 
-/// A longer request shows that the link is the limit. Nothing is read ahead then, for [`SLOW_FOR`].
+/// A request that takes longer shows that the link is saturated. Read-ahead is then suspended for [`SLOW_FOR`].
 const BRISK_TIME_MAX: Duration = Duration::from_secs(1);
 
 const SLOW_FOR: Duration = Duration::from_secs(5);

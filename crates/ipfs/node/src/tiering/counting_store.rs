@@ -42,7 +42,7 @@ impl ObjectStore for CountingStore {
         self.get_watched(key, range, &|_| ()).await
     }
 
-    /// Counts the bytes as they arrive: waiting clients take them for progress.
+    /// Counts the bytes as they arrive, because waiting clients treat them as progress.
     async fn get_watched(
         &self,
         key: &str,

@@ -25,7 +25,7 @@ pub(crate) struct BucketFence {
     starts_with_bucket: bool,
     /// The end of the wait for the first check of the bucket.
     deadline: OnceLock<Instant>,
-    /// How long a write waits for a node that can't catch up.
+    /// How long a write waits for the node to catch up.
     request_timeout: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! The node as the host of the chores for a bucket.
+//! Runs the background tasks of tiered storage on this node.
 
 use core::any::Any;
 use core::time::Duration;
@@ -38,7 +38,7 @@ pub(crate) struct ColdHost {
     pub(crate) reader: BlockReader,
     pub(crate) writer: CommandWriter,
     pub(crate) log_holds: LogHolds,
-    // Fields are dropped in order, so the token goes last.
+    // Fields are dropped in order, so the token is dropped last.
     pub(crate) work_token: WorkToken,
 }
 
@@ -109,7 +109,7 @@ pub(crate) async fn commit(
     reader: &BlockReader,
     command: ColdCommand,
 ) -> Result<Option<CommandPosition>, ColdError> {
-    // These commands make room for the puts that may be waiting.
+    // Skip the admission limit: these commands free space for the puts that may be waiting.
     let done = writer.run_without_permit(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
     reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
     Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.dag { Some(stamp) } else { None })
@@ -135,7 +135,7 @@ impl TieringHost for ColdHost {
 
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
         let work_token = self.work_token.clone();
-        // The caller notices work that didn't end.
+        // The caller detects work that didn't finish.
         let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
     }
 
@@ -219,7 +219,7 @@ impl TieringMember for ColdHost {
     }
 
     async fn is_lost(&self, name: Multihash, length: u32) -> bool {
-        // The scrub has more patience with the peers, but may have asked while one was away.
+        // The scrub waits longer for the peers, but may have asked while one of them was down.
         self.reader.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
         let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
@@ -274,7 +274,7 @@ fn of_store(error: impl ToString) -> ColdError {
     ColdError::Local(error.to_string())
 }
 
-/// How long a chore waits for a copy from a peer.
+/// How long a background task waits for a copy from a peer.
 const PEERS_BEATS: u32 = 20;
 
 const DELETION_PAUSE: Duration = Duration::from_millis(2);

@@ -1,4 +1,4 @@
-//! Slows puts to the pace of the uploads.
+//! Backpressure: slows puts down to the rate of the uploads to the bucket.
 //!
 //! Only the limit of the node that receives a put can slow it down, which is why all members should have the same
 //! `local_bytes`. A put waits until uploads free space, or the leader reports that they are failing.
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::read::reader::BlockReader;
 
 impl BlockReader {
-    /// Whether the local room is nearly used up, and uploads will make room.
+    /// Whether the local capacity is nearly used up, and uploads will free space.
     pub(crate) fn paces_puts(&self) -> bool {
         let (policy, leader) = (*self.bucket.policy.lock(), self.driver.roles().borrow().leader);
         let tier = || self.rows.tier().ok()?.value;
@@ -19,7 +19,8 @@ impl BlockReader {
             && tier().zip(leader).is_some_and(|(tier, leader)| is_draining(&policy, &tier, leader))
     }
 
-    /// Waits while uploads go on, and then a while for the eviction. The store decides whether the put fits.
+    /// Waits while uploads make progress, and then a little longer for the eviction. The store decides whether the put
+    /// fits.
     pub(crate) async fn wait_for_space(&self) {
         let gauge = &self.bucket.gauge;
         let begun = Instant::now();
@@ -30,7 +31,7 @@ impl BlockReader {
             if self.paces_puts() {
                 paced_at = Instant::now();
             } else {
-                // The gauge hears of the last pack a moment after the catalog.
+                // The tiering state reflects the last pack slightly later than the catalog does.
                 let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
                 let expects_space = is_fresh || gauge.is_tight(&policy, self.clock.now());
                 if !expects_space || paced_at.elapsed() >= self.limits.request_timeout / 2 {
@@ -42,10 +43,10 @@ impl BlockReader {
     }
 }
 
-/// A put goes on once so much room was made: after an outage, the backlog may take hours.
+/// A put continues once this much space was freed, because after an outage the whole backlog may take hours.
 const RELIEF_BYTES: u64 = 64 << 20;
 
-/// For an object store that neither answers nor fails.
+/// The longest wait of a put, in case the object store neither responds nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);

@@ -1,4 +1,4 @@
-//! A voter records its stop and its return, by which the leader's gate for writes closes and opens.
+//! A voter records when it stops and when it is back. These notices close and open the leader's gate for writes.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use crate::read::reader::BlockReader;
 use crate::tiering::host::commit;
 use crate::write::writer::CommandWriter;
 
-/// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
+/// Records this node's stop notice. Returns once this node has applied the notice, or the notices of enough other
+/// voters to break the quorum, or after `time_max`.
 pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, time_max: Duration) {
     let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
     let needless = async {
@@ -32,10 +33,10 @@ pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, ti
     }
 }
 
-/// Withdraws the notice of an earlier run, which the catalog may show only later. Never ends.
+/// Withdraws the stop notice of an earlier run, which may appear in the catalog only later. Never returns.
 pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, proposer: Arc<BatchProposer>) {
     loop {
-        // A follower proposes nothing, and its gate would keep the time of an earlier stop.
+        // Refresh the stop gate: a follower proposes nothing, so its gate would keep the time of an earlier stop.
         drop(proposer.refusal_before_stop());
         let history = history(&reader.rows);
         if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_admission_closed() {

@@ -1,7 +1,7 @@
-//! Puts whose blocks are still on their way to a quorum after the time of a request.
+//! Puts whose blocks are still being replicated to a quorum after the request timeout.
 //!
-//! The exchange keeps a put open beyond that time only if the unfinished transfers would complete a quorum. So a late
-//! put waits for a transfer, and not for a peer that is gone or for this node's disk.
+//! The data plane keeps a put open beyond that timeout only if the unfinished transfers would complete a quorum. So a
+//! late put is waiting for a transfer, and not for a peer that is down or for this node's disk.
 
 use core::convert::Infallible;
 use core::future::pending;
@@ -13,7 +13,7 @@ use blockraft_node_core::payloads::ticket::PutId;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-/// The block of each late put; bounded like the puts under way.
+/// The block of each late put. The limit on puts in flight also limits this list.
 #[derive(Debug, Default)]
 pub(crate) struct LatePuts {
     names: Mutex<BTreeMap<PutId, Multihash>>,

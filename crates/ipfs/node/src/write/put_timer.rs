@@ -18,7 +18,7 @@ use crate::driver::NodeDriver;
 pub(crate) struct PutTimer {
     /// Hashing the blocks of a request, with the wait for a thread. Precedes `put`.
     pub(crate) hash: StageHistogram,
-    /// Waiting while too much was being put.
+    /// The wait for a write permit, caused by backpressure.
     pub(crate) permit_wait: StageHistogram,
     /// The time until a majority has the bytes on disk, for a block that isn't inlined.
     pub(crate) copies: StageHistogram,
@@ -32,7 +32,7 @@ pub(crate) struct PutTimer {
     pub(crate) log_write: StageHistogram,
 }
 
-/// How often a stage took how long.
+/// A latency histogram of one stage.
 #[derive(Debug)]
 pub(crate) struct StageHistogram([AtomicU64; Histogram::STEPS]);
 
@@ -94,7 +94,7 @@ impl WriteTimer for PutTimer {
     }
 }
 
-/// Traces the times of every minute with puts, until the node stops.
+/// Logs the put latencies for every minute that had puts, until the node stops.
 pub(crate) async fn trace_times(timer: Arc<PutTimer>, driver: NodeDriver) {
     tokio::select! {
         biased;

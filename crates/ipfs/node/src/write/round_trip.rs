@@ -1,4 +1,4 @@
-//! Whether the peers are so near that a write may wait for another write's round trip.
+//! Whether the round trips to the peers are short enough that a write may wait for another write's round trip.
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
@@ -45,7 +45,7 @@ impl PeerRoundTrip {
 /// Round trips within a data centre are shorter.
 const NEAR: Duration = Duration::from_millis(3);
 
-/// Peers that were near stay so up to this round trip, since load lengthens round trips too.
+/// Peers that were near still count as near up to this round-trip time, since load lengthens round trips too.
 const FAR: Duration = Duration::from_millis(20);
 
 /// The time between two measurements.

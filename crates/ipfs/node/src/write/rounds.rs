@@ -1,4 +1,5 @@
-//! Lets writes wait for their [rounds](RoundSchedule). On long lines no write waits: a round takes mostly the time of the line.
+//! Batches writes into [rounds](RoundSchedule). On high-latency links no write waits, because network latency dominates
+//! a round's duration.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ pub(crate) struct RoundPacer {
     peer_round_trip: PeerRoundTrip,
     /// Changes when a round ends.
     schedule: watch::Sender<RoundSchedule>,
-    /// Where moments are counted from.
+    /// The origin of the monotonic times.
     started: Instant,
     load_factor: usize,
 }
@@ -85,14 +86,14 @@ impl RoundPacer {
         (!gathered.is_empty()).then_some(())
     }
 
-    /// Begins a round with so many writes.
+    /// Begins a round with `writes` writes.
     pub(crate) fn begin(&mut self, writes: usize) -> RoundGuard {
         let writes = writes * self.load_factor;
         let writes = self.decide(|schedule, now| schedule.begin(now, writes));
         RoundGuard { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
     }
 
-    /// Uses the schedule without a signal of change.
+    /// Calls `decide` on the schedule without notifying its watchers.
     fn decide<T>(&self, decide: impl FnOnce(&mut RoundSchedule, MonotonicTime) -> T) -> T {
         let mut decision = None;
         self.schedule.send_if_modified(|schedule| {
@@ -116,7 +117,7 @@ impl Drop for RoundGuard {
     }
 }
 
-/// Lets callers go on together, in rounds.
+/// Lets callers proceed together, in rounds.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteRounds {
     callers: mpsc::Sender<(usize, oneshot::Sender<Arc<RoundGuard>>)>,
@@ -133,7 +134,7 @@ impl WriteRounds {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
                 round.unstarted.store(gathered.len(), Ordering::Release);
                 for (_, caller) in gathered.drain(..) {
-                    // The caller may have gone away.
+                    // The caller may have stopped waiting.
                     let _ = caller.send(Arc::clone(&round));
                 }
             }
@@ -152,7 +153,7 @@ impl WriteRounds {
 /// How often other tasks may add writes to a round that is due.
 const YIELDS_MAX: usize = 4;
 
-/// The most items of a round.
+/// The maximum number of items in a round.
 const ITEMS_MAX: usize = 1_024;
 
 #[cfg(test)]

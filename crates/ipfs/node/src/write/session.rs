@@ -13,10 +13,11 @@ use crate::node::Node;
 use crate::read_response::Written;
 use crate::write::session_register::SessionRegister;
 
-/// A session whose writes are carried out once, even if answers are lost.
+/// A session whose writes are carried out once, even if responses are lost.
 ///
-/// Where a write of the [node](Node) ends as unknown, a session repeats the write until the outcome of its execution is
-/// known. Use a session from any task. Clones share the session, and may write concurrently.
+/// Where a write through the [node](Node) would end with an unknown outcome, a session repeats the write until the
+/// outcome of its execution is known. Use a session from any task. Clones share the session, and may write
+/// concurrently.
 ///
 /// A cluster keeps a limited number of sessions, and expires the least recently used one. Open one session for a
 /// program, not for every write, and another after [`WriteError::SessionExpired`].
@@ -69,7 +70,7 @@ impl Session {
         self.write(|request_id| self.node.put_in(request_id, block.clone())).await
     }
 
-    /// Deletes a block, likewise.
+    /// Deletes a block, and waits until the outcome is known.
     ///
     /// # Errors
     /// As [`put`](Self::put).

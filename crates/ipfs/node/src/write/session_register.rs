@@ -1,4 +1,4 @@
-//! The turns of a session's writes.
+//! The request ids of a session's writes.
 
 use core::pin::pin;
 use core::sync::atomic::{AtomicBool, Ordering};
@@ -36,7 +36,7 @@ impl SessionRegister {
         }
     }
 
-    /// Notes the error of a write. An unknown outcome may mean that the session refuses all further turns.
+    /// Notes the error of a write. An unknown outcome may mean that the session refuses all further request ids.
     pub(crate) fn note(&self, error: &WriteError) {
         if matches!(error, WriteError::SessionExpired | WriteError::RequestIdTaken { .. } | WriteError::Unknown { .. })
         {
@@ -52,7 +52,7 @@ impl SessionRegister {
         self.request_ids().session()
     }
 
-    /// Begins writes with consecutive turns; waits while too many are under way.
+    /// Begins writes with consecutive request ids; waits while too many are in flight.
     pub(crate) async fn begin(&self, writes: usize) -> PendingWrite<'_> {
         loop {
             let mut ended = pin!(self.ended.notified());
@@ -67,7 +67,7 @@ impl SessionRegister {
     }
 
     fn request_ids(&self) -> MutexGuard<'_, RequestSequencer> {
-        // Every change of the turns is a single statement.
+        // Every change to the sequencer is a single statement, so a panic can't leave it half updated.
         self.sequencer.lock()
     }
 }

@@ -1,7 +1,7 @@
-//! Hashes received blocks in groups, apart from the tasks that must stay quick. Only a short hash is done in the
-//! caller's task: always if it is very short, and otherwise if no other block would share the group.
+//! Hashes received blocks in groups, away from latency-sensitive tasks. Only a short hash is done in the caller's task:
+//! always if it is very short, and otherwise if no other block would share the group.
 //!
-//! Vector lanes hash a group faster than its blocks one by one. But no block waits for a full group: the next group
+//! SIMD lanes hash a group faster than its blocks one by one. But no block waits for a full group: the next group
 //! gathers while the previous group is hashed, and so grows with the load.
 
 use std::collections::VecDeque;
@@ -41,7 +41,7 @@ struct VerifierState {
 struct VerifyQueue {
     waiting: VecDeque<VerifyRequest>,
     threads: usize,
-    /// When the last request came that wasn't quick.
+    /// When the last request arrived that wasn't quick to hash.
     asked_at: Option<Instant>,
 }
 
@@ -72,7 +72,7 @@ impl HashVerifier {
 
     /// The blocks, or errors for bytes with another hash, in the order given; `None` if the runtime is shutting down.
     ///
-    /// The queue has no limit of its own: callers hold the bytes anyway, and so bound its length. Cancellation leaves
+    /// The queue has no limit of its own: callers hold the bytes anyway, and so limit its length. Cancellation leaves
     /// nothing behind.
     ///
     /// # Panics
@@ -140,13 +140,13 @@ impl VerifierState {
     }
 
     fn queue(&self) -> MutexGuard<'_, VerifyQueue> {
-        // The parts of the queue change in statements that can't panic.
+        // The queue is only changed by statements that can't panic.
         self.queue.lock()
     }
 }
 
 impl VerifyQueue {
-    /// Notes a request, and tells whether it is short and would find no company in a group.
+    /// Records a request, and returns whether it is short and no other request would share its group.
     fn is_isolated(&mut self, claimed: &[ClaimedBlock], now: Instant) -> bool {
         let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| now - asked_at >= ISOLATED_PAUSE);
         is_quiet && self.threads == 0 && bytes_of(claimed) <= ISOLATED_BYTES_MAX
@@ -167,15 +167,15 @@ fn is_quick(claimed: &[ClaimedBlock]) -> bool {
 /// From this length on, hashing in software takes about a tenth of a millisecond.
 const APART_BYTES_MIN: usize = 16 << 10;
 
-/// The same in hardware, with room for a chunk of 256 KiB and its envelope.
+/// The same threshold for hashing in hardware, large enough for a 256 KiB chunk and its envelope.
 const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
-/// After so long a pause, a request of at most this length is hashed in the caller's task. The two switches of threads
+/// After a pause this long, a request of at most this length is hashed in the caller's task. The two thread switches
 /// would take about as long as the hash.
 const ISOLATED_PAUSE: Duration = Duration::from_millis(1);
 const ISOLATED_BYTES_MAX: usize = 32 << 10;
 
-/// Twice the lanes of the widest vectors.
+/// The maximum number of blocks in a group: twice the lanes of the widest SIMD vectors.
 const GROUP_BLOCKS_MAX: usize = 32;
 
 #[cfg(test)]

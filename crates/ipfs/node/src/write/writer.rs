@@ -1,4 +1,5 @@
-//! Writes of the node's clients: follows their [courses](WriteMachine), and puts waiting commands into one entry.
+//! Performs the writes of the node's clients: drives their [state machines](WriteMachine), and batches waiting commands
+//! into one log entry.
 
 mod command_group;
 mod fencing;
@@ -69,7 +70,7 @@ pub(crate) struct CommandCaller {
     task: TaskId,
 }
 
-/// A command for the queue, and the receiver of its fate. `block` is the block of a put.
+/// A command for the queue, and the receiver of its outcome. `block` is the block of a put.
 fn submission(request: Request, block: Option<&Block>) -> (QueuedWrite, oneshot::Receiver<CommandOutcome>) {
     let (command_outcome, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
@@ -93,7 +94,7 @@ pub(crate) struct CommandWriter {
     puts: Arc<Semaphore>,
     /// Cancelled once writes are refused.
     pub(crate) closing: CancellationToken,
-    /// Where moments are counted from.
+    /// The origin of the monotonic times.
     started: Instant,
     put_timer: Arc<PutTimer>,
     pub(crate) inlining: Arc<InliningPolicy>,
@@ -114,7 +115,7 @@ struct PutRequest<'a> {
     queued: Option<&'a Notify>,
 }
 
-/// A place among the writes under way, and room for the bytes of the block.
+/// A slot among the writes in flight, and a byte budget for the block.
 struct WritePermit<'a> {
     _permit: SemaphorePermit<'a>,
     _bytes: Option<SemaphorePermit<'a>>,
@@ -167,8 +168,9 @@ impl CommandWriter {
         self.perform(request_id, PutRequest { block: &block, reader, queued: None }).await
     }
 
-    /// Puts a block in `request_id`, and carries out a command in the next turn. Mostly both share an entry, but the command
-    /// may be applied without the put, or before. The outer error is the put's, which ends the wait for the command.
+    /// Puts a block as `request_id`, and executes a command with the next request id. Usually both share an entry, but
+    /// the command may be applied without the put, or before it. The outer error is the put's, and ends the wait for
+    /// the command.
     pub(crate) async fn put_before(
         &self,
         reader: &BlockReader,
@@ -178,7 +180,7 @@ impl CommandWriter {
     ) -> Result<Result<CompletedWrite, WriteError>, WriteError> {
         let queued = Notify::new();
         let mut put = pin!(self.perform(Some(request_id), PutRequest { block: &block, reader, queued: Some(&queued) }));
-        // The command adds no load of its own, and the turns of the session bound the number of such commands.
+        // The command adds no load of its own, and the session's request ids limit the number of such commands.
         let next = self.run_without_permit(Some(request_id.plus(1)), command);
         tokio::select! {
             biased;
@@ -238,7 +240,7 @@ impl CommandWriter {
         self.follow(WriteMachine::command(request_id, command, &self.limits), None).await
     }
 
-    /// Carries out a command without a wait for room among the writes. The caller bounds the number of such commands.
+    /// Executes a command without waiting for a write permit. The caller must limit the number of such commands.
     pub(crate) async fn run_urgently(&self, command: Command) -> Result<Written, WriteError> {
         Ok(self.run_without_permit(None, command.into()).await?.settled.into())
     }
@@ -253,13 +255,13 @@ impl CommandWriter {
         self.follow((machine, step), None).await
     }
 
-    /// Refuses further writes, and ends those that wait or certainly aren't proposed.
+    /// Refuses further writes, and fails those that are waiting or certainly weren't proposed.
     pub(crate) fn close(&self) {
         self.close_admission();
         self.closing.cancel();
     }
 
-    /// Refuses further writes, except for those that need no room.
+    /// Refuses further writes, except for those that need no write permit.
     pub(crate) fn close_admission(&self) {
         self.puts.close();
         self.put_bytes.close();
@@ -280,7 +282,7 @@ impl CommandWriter {
             || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
     }
 
-    /// The length limit for inlined blocks, once so many further puts and bytes are under way.
+    /// The length limit for inlined blocks, assuming that `puts` more puts and `bytes` more bytes are in flight.
     fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
@@ -291,7 +293,7 @@ impl CommandWriter {
         (bytes_max / factor as u32).min(self.limits.inline_bytes_max)
     }
 
-    /// Follows the steps of the course until the answer.
+    /// Drives the write machine until it returns a result.
     fn follow<'a>(
         &'a self,
         (mut machine, mut step): (WriteMachine, WriteStep),
@@ -368,7 +370,7 @@ impl CommandWriter {
         }
     }
 
-    /// Waits while too much is being put.
+    /// Waits for a write permit, which applies backpressure while too many puts or bytes are in flight.
     async fn admit(&self, put: Option<PutRequest<'_>>) -> Result<WritePermit<'_>, WriteError> {
         let Some(PutRequest { block, reader, .. }) = put else {
             return Ok(WritePermit {
@@ -393,7 +395,7 @@ impl CommandWriter {
         Ok(WritePermit { _permit, _bytes })
     }
 
-    /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
+    /// Makes the data plane start replicating blocks. Returns a put for each block, in order.
     ///
     /// Only the last caller of a round wakes the consensus loop, so that the round shares its transfers and its sync. If
     /// a caller was cancelled, the loop's next event or tick takes the puts of the others.
@@ -414,7 +416,8 @@ impl CommandWriter {
 
     /// Waits until the payload is durable on a commit quorum that includes the leader.
     ///
-    /// The data plane ends every put: the time of a request after `begun`, or later while bytes are on their way.
+    /// The data plane times out every put: one request timeout after `begun`, or later if bytes are still being
+    /// transferred.
     async fn spread(
         &self,
         open: &mut OpenPut<'_>,
@@ -435,7 +438,7 @@ impl CommandWriter {
         }
     }
 
-    /// Adds a command to the next batch, and waits for its fate.
+    /// Adds a command to the next batch, and waits for its outcome.
     async fn submit(
         &self,
         request: Request,
@@ -546,7 +549,7 @@ pub(crate) async fn batch_commands(
         () = closing.cancelled() => {}
         () = propose_batches(&mut queue, &mut gathered, proposer, limits, RoundPacer::new(peer_round_trip)) => {}
     }
-    // Without an answer, the fate of these commands would be unknown, although no entry has them.
+    // Respond to the queued commands. Otherwise their outcome would be unknown, although no entry contains them.
     queue.close();
     while let Some(submission) = queue.recv().await {
         gathered.push(submission);
@@ -571,7 +574,8 @@ async fn propose_batches(
         }
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.requester.outcome.is_closed());
-        // The leader would refuse the commands of the last restore point along with the writes in their batch.
+        // Refuse the writes here. Otherwise the leader would refuse the commands of the last restore point along with
+        // the writes in their batch.
         let passes = |submission: &QueuedWrite| stop_gate::passes(&submission.request);
         if gathered.iter().any(passes)
             && let Some(refusal) = proposer.refusal_before_stop()
@@ -604,17 +608,17 @@ async fn propose_batches(
 
 fn tell(callers: Vec<CommandCaller>, command_outcome: &BatchOutcome) {
     for (number, caller) in (0..).zip(callers) {
-        // The client may have gone away.
+        // The client may have stopped waiting.
         let _ = caller.outcome.send(command_outcome.of_command(number));
     }
 }
 
-/// The fate of a command whose batch ended with the node.
+/// The outcome of a command whose batch was cut short because the node stopped.
 const STOPPED: CommandOutcome = CommandOutcome::Unknown { reason: "the node stopped during the write" };
 
-/// The fate of a command at its deadline.
+/// The outcome of a command that has reached its deadline.
 const LATE: CommandOutcome = CommandOutcome::Unknown { reason: "the write is still in progress" };
 
-/// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
-/// deposed leader no longer count.
+/// The maximum number of this node's entries in flight. Beyond this limit, commands gather into larger batches. Entries
+/// sent to a deposed leader no longer count.
 const BATCHES_MAX: usize = 16;

@@ -1,4 +1,4 @@
-//! Any bytes as a client's request: a value that is written and read again, or an error.
+//! Decodes arbitrary bytes as a client request: the result is either an error or a value that survives a round trip.
 #![no_main]
 
 use blockraft_protocol::client::Request;

@@ -1,4 +1,5 @@
-//! Any bytes as a client's response: a value that is written and read again, or an error.
+//! Decodes arbitrary bytes as a response to a client: the result is either an error or a value that survives a round
+//! trip.
 #![no_main]
 
 use blockraft_protocol::client::Response;

@@ -1,4 +1,5 @@
-//! Any bytes as a frame between nodes: a value that is written and read again, or an error.
+//! Decodes arbitrary bytes as a frame between nodes: the result is either an error or a value that survives a round
+//! trip.
 #![no_main]
 
 use blockraft_types::frames::node;

@@ -12,14 +12,14 @@ use crate::client::put_progress::PutProgressRequest;
 use crate::client::request::{Request, WireOperation, WireRequest};
 use crate::client::swarm::SwarmOperation;
 
-/// A decoded request. Public only for the service, which must answer each variant; may change in any release.
+/// A decoded request. Public only for the server, which must respond to each variant; may change in any release.
 #[derive(Debug)]
 pub enum AnyRequest {
     /// About blocks, sessions, members or the status.
     Basic(Request),
     /// For the times of puts.
     PutTimes,
-    /// About pins, imports, references or collection.
+    /// About pins, imports, references or garbage collection.
     Dag(DagRequest),
     /// For the progress of slow puts.
     PutProgress(PutProgressRequest),

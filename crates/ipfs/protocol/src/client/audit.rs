@@ -1,4 +1,4 @@
-//! The comparison of the members' catalogs.
+//! The catalog audit, which compares the members' catalogs.
 //!
 //! The order of all variants and fields is part of the wire format. Findings and alarms are stored in references too.
 
@@ -26,14 +26,14 @@ pub enum AuditScope {
 pub struct CatalogAudit {
     /// The entry at which the catalogs are compared; 0 before the first comparison.
     pub index: LogIndex,
-    /// The begin of the comparison, in seconds since 1970.
+    /// The start of the comparison, in seconds since 1970.
     pub begun: u64,
     /// The finding of each member; empty before the first comparison.
     #[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")]
     pub members: Vec<(NodeId, AuditFinding)>,
-    /// The fault that stops the collection, found by this comparison or an earlier one.
+    /// The problem that stops garbage collection, found by this comparison or an earlier one.
     pub alarm: Option<CatalogAlarm>,
-    /// Whether the collection obeys `alarm` yet, or its absence. That takes a moment after a report.
+    /// Whether garbage collection already reflects `alarm`, or its absence. That takes a moment after a report.
     pub is_in_force: bool,
     /// Whether the asked node is reading its catalog for a comparison.
     pub is_reading: bool,
@@ -47,7 +47,7 @@ pub struct CatalogAudit {
 pub enum AuditFinding {
     /// The member hasn't reported.
     Awaited,
-    /// The member passed the entry by a snapshot, or was restarted.
+    /// The member skipped the entry by installing a snapshot, or was restarted.
     Missed,
     /// The member couldn't read its catalog.
     Unreadable,
@@ -60,13 +60,13 @@ pub enum AuditFinding {
     },
 }
 
-/// A fault that a comparison found. The text names the cure.
+/// A problem that a catalog audit found. Its text says how to fix the problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum CatalogAlarm {
-    /// The catalogs of these members differ from those of the sound members, or of the majority.
+    /// The catalogs of these members differ from those of the intact members, or of the majority.
     Differs(#[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")] Vec<NodeId>),
-    /// The catalogs differ, and nothing tells which is right.
+    /// The catalogs differ, and there is no way to tell which is right.
     Undecided,
     /// All compared members have the same wrong counts.
     Miscounted,

@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
-/// A request about the bucket. Each is answered with the [status](BucketStatus) after it, and may be repeated.
+/// A request about the bucket. The response is the resulting [status](BucketStatus). Every request may be repeated.
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,17 +14,18 @@ pub enum BucketOperation {
     Status,
     /// Attach the bucket at this address, once every member has used it. Also cancels a detachment.
     Attach(String),
-    /// Begin to bring all blocks back. Done when the phase is [`BucketPhase::None`].
+    /// Start copying all blocks back to the members' disks. Done when the phase is [`BucketPhase::None`].
     Detach,
-    /// Ask for a checkpoint. Done when [`BucketStatus::checkpoint_done`] reaches the answer's `checkpoint_wanted`.
+    /// Ask for a checkpoint. Done when [`BucketStatus::checkpoint_done`] reaches the response's `checkpoint_wanted`.
     Checkpoint,
-    /// Ask for the removal of all bytes of deleted blocks. Done when [`BucketStatus::purge_done`] reaches the answer's
-    /// `purge_wanted`.
+    /// Ask for the removal of all bytes of deleted blocks. Done when [`BucketStatus::purge_done`] reaches the
+    /// response's `purge_wanted`.
     Purge,
     /// Allow the removal of objects from before a forced recovery or a takeover.
     Adopt,
-    /// Pause the uploads, and use the copy of the folder at this address once every member has found it complete. After
-    /// a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach) cancels it.
+    /// Pause the uploads, and use the copy of the cluster's prefix at this address once every member has found it
+    /// complete. After a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach)
+    /// cancels it.
     Move(String),
     /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or lack any object that can't
     /// be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.
@@ -43,13 +44,13 @@ pub enum BucketPhase {
     /// The cluster has no bucket.
     #[default]
     None,
-    /// The members try a bucket.
+    /// The members are testing their access to a bucket.
     Probing,
     /// The bucket is in use.
     Attached,
     /// The members fetch all blocks back.
     Detaching,
-    /// A phase of a later release.
+    /// A phase that only a later release knows.
     Unknown,
 }
 
@@ -60,9 +61,10 @@ pub enum BucketPhase {
 pub struct BucketStatus {
     /// Whether the bucket is in use.
     pub phase: BucketPhase,
-    /// The cluster's folder, with bucket and prefix. After a detachment, the last folder; empty if there was none.
+    /// The cluster's location in the object store: bucket and prefix. After a detachment, the last location; empty if
+    /// there was none.
     pub folder: String,
-    /// The members in force.
+    /// The current members.
     pub members: Vec<BucketMember>,
     /// The blocks that are in no pack yet.
     pub backlog_blocks: u64,
@@ -74,7 +76,7 @@ pub struct BucketStatus {
     pub cold_bytes: u64,
     /// The number of packs.
     pub packs: u64,
-    /// The bytes of all packs, with deleted blocks.
+    /// The bytes of all packs, including deleted blocks.
     pub pack_bytes: u64,
     /// Packs that are missing or wrong, and still have blocks.
     pub damaged_packs: u64,
@@ -94,15 +96,15 @@ pub struct BucketStatus {
     pub purge_done: u64,
     /// Whether objects from before a forced recovery or a takeover stay until they are [adopted](BucketOperation::Adopt).
     pub awaits_adoption: bool,
-    /// The node's bound for local blocks.
+    /// The node's size limit for local blocks.
     pub local_bytes_max: Option<u64>,
-    /// About the bytes of the node's local blocks; only known with a bound.
+    /// The approximate size of the node's local blocks in bytes; only known if there is a limit.
     pub local_bytes: Option<u64>,
     /// The node's counters since its start.
     pub traffic: BucketTraffic,
-    /// Whether puts through the node wait for uploads that go on.
+    /// Whether puts through the node wait for uploads that are in progress.
     pub paces_puts: bool,
-    /// The bytes of the packed blocks without a copy on the node, at its last count; only known without a bound.
+    /// The bytes of the packed blocks without a copy on the node, at its last count; only known if there is no limit.
     pub lacking_bytes: Option<u64>,
     /// The seconds since the oldest check of a pack; only known to a leader that scrubs.
     pub scrub_age: Option<u64>,

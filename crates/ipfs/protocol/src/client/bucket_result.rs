@@ -1,4 +1,4 @@
-//! The answer to a request about the bucket.
+//! The response to a request about the bucket.
 
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::bucket::BucketStatus;
 use crate::client::inspection::{CAUSE_BYTES_MAX, shortened};
 
-/// The answer to a [`BucketOperation`](crate::client::BucketOperation).
+/// The response to a [`BucketOperation`](crate::client::BucketOperation).
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

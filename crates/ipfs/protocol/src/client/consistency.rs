@@ -1,14 +1,14 @@
-//! How certain an answer must be.
+//! The consistency levels of reads.
 
 use serde::{Deserialize, Serialize};
 
-/// How sure an answer about presence has to be; the bytes of blocks are always verified by their hash.
+/// How up to date a response about a block's presence must be. The bytes of blocks are always verified by their hash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Consistency {
-    /// The knowledge of the node asked, up to date or not.
+    /// The node's local state, which may be stale.
     Local,
-    /// "Absent" is confirmed by a quorum. "Present" may be out of date with regard to deletes alone, and never with
-    /// regard to what the client has seen.
+    /// "Absent" is confirmed by a quorum. "Present" may be stale, but only by missing a delete, and is never older than
+    /// what the client has already seen.
     #[default]
     Confirmed,
     /// Confirmed by a quorum, always.

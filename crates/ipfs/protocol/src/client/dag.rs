@@ -1,4 +1,4 @@
-//! Requests about graphs of blocks: imports, pins and collection.
+//! Requests about DAGs: imports, pins and garbage collection.
 
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::frames::bounded;
@@ -15,7 +15,7 @@ use crate::client::reference::{
     KeptVersions, ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange,
 };
 
-/// A request about a graph of blocks, or about references to such graphs.
+/// A request about a DAG, or about references to DAGs.
 ///
 /// After an unknown outcome, a removal of blocks must not be repeated automatically: a late execution would undo changes
 /// made in between.
@@ -49,9 +49,9 @@ pub enum DagOperation {
     Collect {
         /// The `next` of the page before; `None` for the first page.
         after: Option<Multihash>,
-        /// The most blocks of the page; the node may take fewer.
+        /// The maximum number of blocks on the page; the node may take fewer.
         limit: u32,
-        /// Whether the blocks go.
+        /// Whether the blocks are deleted or only counted.
         purpose: CollectPurpose,
     },
     /// Read a reference.
@@ -59,19 +59,19 @@ pub enum DagOperation {
         /// The name, at most [`NAME_BYTES_MAX`] bytes.
         #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
         name: String,
-        /// How recent the answer must be.
+        /// How recent the response must be.
         consistency: Consistency,
     },
     /// List references, in the order of the bytes of their names.
     References {
-        /// The beginning of the names, at most [`NAME_BYTES_MAX`] bytes.
+        /// The name prefix, at most [`NAME_BYTES_MAX`] bytes.
         #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
         prefix: String,
         /// The `next` of the page before; `None` for the first page.
         after: Option<String>,
-        /// The most references of the page; the node may list fewer.
+        /// The maximum number of references on the page; the node may list fewer.
         limit: u32,
-        /// How recent the answer must be.
+        /// How recent the response must be.
         consistency: Consistency,
     },
     /// Retired: change a reference.
@@ -87,11 +87,11 @@ pub enum DagOperation {
         /// The `next` of the page before; `None` for the first page.
         after: Option<PinId>,
     },
-    /// Count unpinned blocks, and those that a continuous collection would take.
+    /// Count unpinned blocks, and those that continuous GC would delete.
     Survey {
         /// The `next` of the page before; `None` for the first page.
         after: Option<Multihash>,
-        /// The most blocks of the page; the node may take fewer.
+        /// The maximum number of blocks on the page; the node may take fewer.
         limit: u32,
     },
     /// List the pins that cover a block.
@@ -110,7 +110,7 @@ pub enum DagOperation {
     ),
     /// Carry out a change once.
     InSession {
-        /// The turn.
+        /// The request id.
         turn: RequestId,
         /// The change.
         change: Box<DagChange>,
@@ -165,12 +165,12 @@ pub struct DagNodeId {
     pub codec: Codec,
 }
 
-/// What becomes of unpinned blocks.
+/// Whether unpinned blocks are deleted or only counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CollectPurpose {
-    /// The blocks are counted and stay.
+    /// The blocks are only counted.
     Preview,
-    /// The blocks go.
+    /// The blocks are deleted.
     Remove,
 }
 
@@ -190,7 +190,7 @@ pub struct GarbageSurvey {
     pub blocks: u64,
     /// The length of these blocks in bytes.
     pub bytes: u64,
-    /// The number of those that are old enough for a continuous collection.
+    /// The number of unpinned blocks that are old enough for continuous GC.
     pub old_blocks: u64,
     /// The length of the old blocks in bytes.
     pub old_bytes: u64,
@@ -204,7 +204,7 @@ pub struct GarbageSurvey {
     pub known_seconds: u64,
 }
 
-/// The answer to a [`DagOperation`].
+/// The response to a [`DagOperation`].
 ///
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,7 +217,7 @@ pub enum DagResult {
     },
     /// Too many imports are open.
     ImportsFull,
-    /// The import was kept, or ended.
+    /// The import was renewed, or ended.
     ImportFound,
     /// The import had expired before: blocks that it found may be gone.
     ImportExpired,
@@ -226,9 +226,9 @@ pub enum DagResult {
         /// Whether the pin was set before.
         already: bool,
     },
-    /// The node has read links for as long as a request may take. The same request goes on from there.
+    /// The node has read links until the request timeout. Repeating the request continues from there.
     PinGoesOn,
-    /// Blocks of the graph are absent, so no block was pinned.
+    /// Blocks of the DAG are absent, so no block was pinned.
     PinIncomplete {
         /// Absent blocks, nearest to the root first; at most [`MISSING_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, MISSING_MAX>")]
@@ -260,7 +260,7 @@ pub enum DagResult {
         /// The `after` for the next page; `None` at the end.
         next: Option<Multihash>,
     },
-    /// An import is open that may need any block, or a graph is being pinned, so nothing is collected.
+    /// An import is open that may need any block, or a DAG is being pinned, so nothing is collected.
     HeldByImport,
     /// The reference, if it exists.
     Reference {
@@ -279,7 +279,7 @@ pub enum DagResult {
     ReferenceChanged,
     /// The reference is not as expected, and was not changed.
     ReferenceDiffers,
-    /// Nothing was done: the request needs a member to be upgraded, or connected, before.
+    /// Nothing was done: a member must first be upgraded or connected.
     MemberTooOld {
         /// The member.
         node: NodeId,
@@ -334,7 +334,7 @@ pub enum DagResult {
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<u64>),
 }
 
-/// The result of a collection of one page.
+/// The result of garbage collection on one page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GcSweep {
@@ -381,11 +381,11 @@ pub struct CoveringPin {
     /// The metadata; at most [`NOTES_MAX`] notes.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
     pub notes: Vec<PinNote>,
-    /// How far the pin has come; `None` for a pin that was set at once.
+    /// The pin's progress; `None` for a pin that was set at once.
     pub progress: Option<PinProgress>,
 }
 
-/// How far a pin has come.
+/// The progress of a pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinProgress {
     /// The number of covered blocks.
@@ -396,7 +396,7 @@ pub struct PinProgress {
     pub wanted: u64,
 }
 
-/// A place in the listing of pins with names.
+/// The id of a pin, which is also its position in the listing of named pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinId {
     /// The entry of the log that opened the pin.
@@ -405,16 +405,16 @@ pub struct PinId {
     pub number: u32,
 }
 
-/// The most pins with names in an answer.
+/// The maximum number of pins with names in a response.
 pub const NAMED_PINS_MAX: usize = 100;
 
-/// The most pins in an answer about one block.
+/// The maximum number of pins in a response about one block.
 pub const COVER_MAX: usize = 64;
 
-/// The most absent blocks that an answer names.
+/// The maximum number of absent blocks that a response names.
 pub const MISSING_MAX: usize = 500;
 
-/// The most pins in an answer.
+/// The maximum number of pins in a response.
 pub const PINS_MAX: usize = 500;
 
 /// The longest reason, in bytes.

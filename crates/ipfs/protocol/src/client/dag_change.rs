@@ -10,7 +10,7 @@ use crate::client::pin_edit::PinEdit;
 use crate::client::pin_options::{PinOptions, UnpinOptions};
 use crate::client::reference::ReferenceChange;
 
-/// A change that may be repeated with the same turn, at any node.
+/// A change that may be repeated with the same request id, at any node.
 ///
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub enum DagChange {
     OpenImport,
     /// End an import.
     EndImport(ImportId),
-    /// Set a pin. After the answer `PinGoesOn`, ask again in a new turn.
+    /// Set a pin. After the response `PinGoesOn`, ask again with a new request id.
     AddPin(#[serde(with = "cid_bytes")] Cid, PinOptions),
     /// Remove pins.
     RemovePins(#[serde(with = "cid_bytes")] Cid, UnpinOptions),
@@ -36,10 +36,11 @@ pub enum DagChange {
     SetOwner(String, OwnerUpdate),
     /// Remove an owner that has neither pins nor uploads.
     RemoveOwner(String),
-    /// Give an existing pin the expiry of the terms.
+    /// Set the expiry of an existing pin to the one in the `PinTerms`.
     SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
     /// Set how many versions the reference with this name keeps.
     KeepVersions(String, u8),
-    /// Change a pin of this owner, or a pin without an owner, in place. The answer is that of [`SetExpiry`](Self::SetExpiry).
+    /// Change a pin of this owner, or a pin without an owner, in place. The response is that of
+    /// [`SetExpiry`](Self::SetExpiry).
     EditPin(#[serde(with = "cid_bytes")] Cid, PinOptions, Option<String>, Box<PinEdit>),
 }

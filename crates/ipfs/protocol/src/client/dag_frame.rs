@@ -17,10 +17,10 @@ use crate::client::refusal::Refusal;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
-/// A request about a graph of blocks.
+/// A request about a DAG.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DagRequest {
-    /// The highest position in any answer to the client; [`Position::ZERO`] before the first answer.
+    /// The highest position in any response to the client; [`Position::ZERO`] before the first response.
     pub position: Position,
     /// The requested operation.
     pub operation: DagOperation,
@@ -31,9 +31,9 @@ pub struct DagRequest {
 pub enum DagResponse {
     /// The request was carried out.
     Success {
-        /// The position at which the answer is true.
+        /// The position at which the response is true.
         position: Position,
-        /// The answer.
+        /// The result.
         result: DagResult,
     },
     /// The request was refused, or its outcome is unknown.
@@ -94,7 +94,7 @@ impl DagResponse {
     /// Writes a frame.
     ///
     /// # Errors
-    /// More elements, or a longer reason, than an answer may have.
+    /// More elements, or a longer reason, than a response may have.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let response = match self {
             Self::Success { position, result } => {

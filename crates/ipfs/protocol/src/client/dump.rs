@@ -5,7 +5,7 @@ use blockraft_types::frames::bounded;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A request about a dump, whose id the client draws.
+/// A request about a dump. The client chooses the dump's id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DumpOperation {
@@ -31,13 +31,13 @@ pub enum DumpOperation {
     },
 }
 
-/// The answer to a [`DumpOperation`].
+/// The response to a [`DumpOperation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DumpResult {
-    /// An encoded page; empty behind the last page.
+    /// An encoded page; empty after the last page.
     Page(Bytes),
-    /// Unverified bytes in the order asked; `None` where the node has no good copy.
+    /// Unverified bytes in the order requested; `None` where the node has no good copy.
     Blocks(Vec<Option<Bytes>>),
     /// The dump isn't open at this node.
     Closed,
@@ -51,8 +51,8 @@ pub(super) enum WireDumpResult {
     Closed,
 }
 
-/// The most blocks in one request.
+/// The maximum number of blocks in one request.
 pub const DUMP_BLOCKS_MAX: usize = 512;
 
-/// The most bytes of blocks in a request for several blocks.
+/// The maximum number of bytes of blocks in a request for several blocks.
 pub const DUMP_BYTES_MAX: u64 = 8 << 20;

@@ -38,7 +38,7 @@ impl DumpResult {
     /// Writes a frame.
     ///
     /// # Errors
-    /// More blocks or bytes than an answer may have.
+    /// More blocks or bytes than a response may have.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
             Self::Page(page) => (WireDumpResult::Page, vec![page]),

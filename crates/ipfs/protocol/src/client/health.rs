@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 pub struct NodeHealth {
     /// Whether the block store takes writes.
     pub store: StoreHealth,
-    /// The free bytes of the disk, with the store's reserve; `None` if the store doesn't tell in time.
+    /// The free bytes of the disk, including the store's reserve; `None` if the store doesn't report them in time.
     pub free_bytes: Option<u64>,
     /// Damaged or missing copies found since the node's start.
     pub damaged: u64,
-    /// Such copies that are whole again.
+    /// Damaged or missing copies that have been repaired.
     pub repaired: u64,
     /// Blocks for which no member has sent a good copy so far, counted up to 1,024.
     pub unrepairable: u64,
@@ -24,7 +24,7 @@ pub struct NodeHealth {
     pub lacks_copies: bool,
     /// The end of the last full pass of the scrub, in seconds since 1970.
     pub last_scrub: Option<u64>,
-    /// The blocks behind the scrub's background pass; `None` between passes.
+    /// The number of blocks that the scrub's background pass has covered so far; `None` between passes.
     pub scrub_blocks: Option<u64>,
     /// The blocks taken from the snapshot that the node is importing; `None` without an import.
     pub snapshot_blocks: Option<u64>,
@@ -39,14 +39,14 @@ pub struct NodeHealth {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StoreHealth {
-    /// A state of a later release.
+    /// A state that only a later release knows.
     #[default]
     Unknown = 0,
     /// The store takes writes.
     Working = 1,
     /// A write or the check at startup found no free space, and the store has found none since.
     Full = 2,
-    /// No write has ended for a while.
+    /// No write has completed for a while.
     Stalled = 3,
     /// A sync failed: the store takes no writes until a restart.
     Failed = 4,

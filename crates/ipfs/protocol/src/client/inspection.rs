@@ -13,7 +13,7 @@ use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::report::MemberReport;
 
-/// A request that only the asked node can answer.
+/// A request that only the node that receives it can serve.
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,12 +21,12 @@ use crate::client::report::MemberReport;
 pub enum InspectionRequest {
     /// Asks for the node's health.
     Health,
-    /// Checks and repairs the copies behind a cursor, or the first copies. For the administrator alone.
+    /// Checks and repairs the copies after a cursor, or the first copies. For the administrator alone.
     Scrub(Option<ScrubCursor>),
-    /// Asks for the status of the bucket by the node's catalog, without a read index.
+    /// Asks for the status of the bucket according to the node's catalog, without a read index.
     Bucket,
-    /// Asks why the node has just called this block unreadable, or else why it has just refused a request as
-    /// [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those answers have no room for a cause.
+    /// Asks why the node has just reported this block as unreadable, or else why it has just refused a request as
+    /// [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those responses have no field for a cause.
     BucketFailure(Option<Multihash>),
     /// Asks for the latest comparison of the members' catalogs. With a scope, which is for the administrator alone,
     /// begins a comparison first.
@@ -43,7 +43,7 @@ pub enum InspectionRequest {
     Setting(Multihash),
 }
 
-/// The answer to an [`InspectionRequest`].
+/// The response to an [`InspectionRequest`].
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,7 +110,7 @@ impl InspectionResult {
 pub struct ScrubPage {
     /// The blocks that the step checked.
     pub checked: u64,
-    /// The bad copies that are whole now.
+    /// The number of bad copies that were repaired.
     pub repaired: u64,
     /// The blocks that still have no good copy at the node, at most [`BLOCKS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
@@ -123,7 +123,7 @@ pub struct ScrubPage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ScrubCursor {
-    /// The begin of the pass by the node's clock, in seconds since 1970.
+    /// The start of the pass by the node's clock, in seconds since 1970.
     pub begun: u64,
     /// The blocks checked so far.
     pub checked: u64,
@@ -131,7 +131,7 @@ pub struct ScrubCursor {
     pub after: Option<Multihash>,
 }
 
-/// As much of a cause as fits into an answer.
+/// As much of a cause as fits into a response.
 pub(super) fn shortened(cause: &str) -> String {
     cause.chars().take(CAUSE_BYTES_MAX / 4).collect()
 }

@@ -1,4 +1,4 @@
-//! The frames of inspections and of their answers.
+//! The frames of inspections and of their responses.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};

@@ -1,4 +1,4 @@
-//! What a member tells about its IPNS keys for the health verdict.
+//! A member's report on its IPNS keys, for the health verdict.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub struct MissingKey {
 }
 
 impl KeyReport {
-    /// The most keys in a report.
+    /// The maximum number of keys in a report.
     pub const LACKING_MAX: usize = 100;
 }
 

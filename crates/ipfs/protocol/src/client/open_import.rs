@@ -3,7 +3,7 @@
 use blockraft_types::ImportId;
 use serde::{Deserialize, Serialize};
 
-/// An open import, with the times that the answering node has measured.
+/// An open import, with the times that the responding node has measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OpenImport {
@@ -11,7 +11,7 @@ pub struct OpenImport {
     pub id: ImportId,
     /// Whether a node holds the import, as for an upload over HTTP. Otherwise a client does.
     pub is_held_by_node: bool,
-    /// Seconds since the holder opened or renewed the import, at least.
+    /// At least this many seconds have passed since the holder opened or renewed the import.
     pub idle_seconds: u64,
     /// The idle time at which the import expires.
     pub lease_seconds: u64,
@@ -25,5 +25,5 @@ impl OpenImport {
     }
 }
 
-/// The most imports in an answer: all that a cluster can have.
+/// The maximum number of imports in a response: all that a cluster can have.
 pub(crate) const IMPORTS_MAX: usize = 1_024;

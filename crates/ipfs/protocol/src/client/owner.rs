@@ -65,8 +65,8 @@ pub struct OwnerRemovalOutcome {
     pub spared: Vec<String>,
 }
 
-/// The most references of an owner.
+/// The maximum number of references of an owner.
 pub const GRANTS_MAX: usize = 64;
 
-/// The most owners in an answer.
+/// The maximum number of owners in a response.
 pub const OWNERS_MAX: usize = 100;

@@ -26,7 +26,8 @@ pub struct PinOptions {
     pub is_exclusive: bool,
 }
 
-/// Which pins of a root to remove. By default: the [widest](UnpinExtents::Widest), under all names and both spellings.
+/// Which pins of a root to remove. By default: the [widest](UnpinExtents::Widest), under all names and both CID
+/// versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[must_use]
@@ -126,7 +127,7 @@ impl PinOptions {
         self
     }
 
-    /// Kubo's rule for spellings: a pin of the same root under the other version of the CID counts as another pin.
+    /// Kubo's rule for CID versions: a pin of the same root under the other version of the CID counts as another pin.
     pub fn exact_cid(self) -> Self {
         Self { is_exact: true, ..self }
     }
@@ -149,7 +150,7 @@ impl UnpinOptions {
         Self { names: UnpinNames::Only(name.into()), ..self }
     }
 
-    /// Kubo's rule for spellings: pins that were set under the other version of the CID stay.
+    /// Kubo's rule for CID versions: pins that were set under the other version of the CID stay.
     pub fn exact_cid(self) -> Self {
         Self { is_exact: true, ..self }
     }
@@ -160,5 +161,5 @@ impl UnpinOptions {
     }
 }
 
-/// The most notes of a pin.
+/// The maximum number of notes of a pin.
 pub const NOTES_MAX: usize = 8;

@@ -12,7 +12,7 @@ use crate::client::reference::NAME_BYTES_MAX;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinSearch {
-    /// A part of the name, in any case.
+    /// A substring of the name, matched case-insensitively.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub text: String,
     /// Whether to list only the pins with an [obstacle](PinRow::obstacle).
@@ -28,12 +28,12 @@ pub struct PinRows {
     /// The pins, the newest first. While an upgraded cluster builds its index, the oldest first.
     #[serde(deserialize_with = "bounded::vec::<_, _, { PinRows::MAX }>")]
     pub pins: Vec<PinRow>,
-    /// The place of the next page; `None` at the end.
+    /// The cursor for the next page; `None` at the end.
     pub next: Option<String>,
 }
 
 impl PinRows {
-    /// The most pins on a page.
+    /// The maximum number of pins on a page.
     pub const MAX: usize = 250;
 }
 
@@ -52,7 +52,7 @@ pub struct PinRow {
     pub name: String,
     /// The owner.
     pub owner: Option<String>,
-    /// The reference whose version the pin keeps. No unpin takes such a pin.
+    /// The reference whose version the pin keeps. Unpinning never removes such a pin.
     pub reference: Option<String>,
     /// The length of the blocks that the pin holds, if known.
     pub bytes: Option<u64>,
@@ -62,7 +62,7 @@ pub struct PinRow {
     pub expires: Option<u64>,
     /// Whether the pin covers all its blocks.
     pub is_complete: bool,
-    /// Why the pin can't go on by itself.
+    /// Why the pin can't continue by itself.
     pub obstacle: Option<String>,
 }
 

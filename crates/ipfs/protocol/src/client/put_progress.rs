@@ -1,4 +1,4 @@
-//! The request for the progress of a slow put, and the answer.
+//! The request for the progress of a slow put, and the response.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::Position;
@@ -10,18 +10,18 @@ use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
-/// Asks a node whether blocks of an unanswered put are still on their way to other members.
+/// Asks a node whether the blocks of a pending put are still being transferred to other members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutProgressRequest {
     /// At most [`BLOCKS_MAX`].
     pub multihashes: Vec<Multihash>,
 }
 
-/// The answer to a [`PutProgressRequest`].
+/// The response to a [`PutProgressRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PutProgress {
-    /// About how many bytes of any blocks the node's peers have received from the node; only growth has a meaning.
-    /// `None` unless a put of one of the named blocks waits for a slow transfer.
+    /// The approximate number of block bytes, of any blocks, that the node's peers have received from it. Only an
+    /// increase is meaningful. `None` unless a put of one of the named blocks waits for a slow transfer.
     pub delivered_bytes: Option<u64>,
 }
 
@@ -53,7 +53,7 @@ impl PutProgress {
     /// Writes a frame.
     ///
     /// # Errors
-    /// None: the answer always fits.
+    /// None: the response always fits.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let result = WireResult::PutProgress { delivered_bytes: self.delivered_bytes };
         frame::encode(

@@ -19,7 +19,7 @@ pub struct StageTimes {
     /// The stage's name, at most [`STAGE_BYTES_MAX`] bytes. Later releases may have others.
     #[serde(deserialize_with = "bounded::text::<_, STAGE_BYTES_MAX>")]
     pub stage: String,
-    /// How often the stage took how long.
+    /// The stage's latency histogram.
     pub times: Histogram,
 }
 
@@ -31,7 +31,7 @@ pub struct Histogram {
     pub counts: Vec<u64>,
 }
 
-/// The most stages in an answer.
+/// The maximum number of stages in a response.
 pub const STAGES_MAX: usize = 16;
 
 /// The longest name of a stage in bytes.

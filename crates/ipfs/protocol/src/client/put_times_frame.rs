@@ -1,6 +1,6 @@
-//! The request for [`PutTimes`], and the answer.
+//! The request for [`PutTimes`], and its response.
 //!
-//! The two have types of their own beside [`Request`](crate::client::Request) and
+//! Both have their own types, separate from [`Request`](crate::client::Request) and
 //! [`Response`](crate::client::Response), which reads a refusal.
 
 use blockraft_types::Position;
@@ -40,10 +40,10 @@ impl PutTimesRequest {
 }
 
 impl PutTimes {
-    /// Writes a frame, the answer to a [`PutTimesRequest`].
+    /// Writes a frame, the response to a [`PutTimesRequest`].
     ///
     /// # Errors
-    /// More stages or longer names than an answer may have.
+    /// More stages or longer names than a response may have.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         frame::at_most("stages", self.stages.len(), STAGES_MAX)?;
         for StageTimes { stage, times } in &self.stages {

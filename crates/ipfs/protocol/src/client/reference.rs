@@ -57,7 +57,7 @@ pub struct ReferenceChange {
 pub struct KeptVersions {
     /// The number that a user has asked for.
     pub asked: u8,
-    /// The number that stays: at least one for a present or former site.
+    /// The number that is actually kept: at least one for a current or former site.
     pub in_force: u8,
     /// Whether a member serves the reference as a site.
     pub is_site: bool,
@@ -66,8 +66,8 @@ pub struct KeptVersions {
 /// The longest name of a reference or of a pin, in bytes.
 pub const NAME_BYTES_MAX: usize = 255;
 
-/// The most previous CIDs of a reference.
+/// The maximum number of previous CIDs of a reference.
 pub const HISTORY_MAX: usize = 8;
 
-/// The most references in a page of a listing.
+/// The maximum number of references in a page of a listing.
 pub const REFERENCES_MAX: usize = 100;

@@ -6,7 +6,7 @@ use core::net::SocketAddr;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The answer of a node that refuses a request, or doesn't know the outcome.
+/// The response of a node that refuses a request, or doesn't know the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Refusal {
     /// Nothing was done; another node may accept the request now.
@@ -16,17 +16,17 @@ pub enum Refusal {
         /// The leader, as far as the node knows.
         leader: Option<LeaderHint>,
     },
-    /// Nothing was done; the same request may pass a little later, here or at another node.
+    /// Nothing was done; the same request may succeed a little later, here or at another node.
     RetryLater {
         /// The reason.
         reason: RetryLaterReason,
     },
-    /// The request may have been carried out, or may be yet.
+    /// The request may have been carried out, or may still be.
     ///
-    /// In a session, a repetition tells the outcome. Otherwise the client decides: a repeated put is harmless unless
+    /// In a session, a retry returns the outcome. Otherwise the client decides: a repeated put is harmless unless
     /// another client deleted the block in between.
     OutcomeUnknown,
-    /// Nothing was done, and the same request will never pass.
+    /// Nothing was done, and the same request will never succeed.
     GiveUp {
         /// The reason.
         reason: GiveUpReason,
@@ -42,14 +42,14 @@ pub struct LeaderHint {
     pub address: Option<SocketAddr>,
 }
 
-/// Why another node may accept a request that the answering node refuses.
+/// Why another node may accept a request that the responding node refuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RetryElsewhereReason {
     /// The node reaches no leader.
     NoLeader,
-    /// No quorum answered the node in time.
+    /// No quorum responded to the node in time.
     NoQuorum,
-    /// The node is too far behind to answer in time.
+    /// The node is too far behind to respond in time.
     Behind,
     /// The node is stopping, its block store has failed, or its cluster was replaced.
     Stopping,
@@ -57,10 +57,10 @@ pub enum RetryElsewhereReason {
     Unreadable,
 }
 
-/// Why the same request may pass a little later.
+/// Why the same request may succeed a little later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RetryLaterReason {
-    /// Too much is under way.
+    /// Too many requests are in flight.
     Overloaded,
     /// The cluster is between two leaders.
     NoLeader,
@@ -70,7 +70,7 @@ pub enum RetryLaterReason {
     NotEnoughCopies,
 }
 
-/// Why the same request will never pass.
+/// Why the same request will never succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum GiveUpReason {
     /// The bytes of a block do not hash to its name.
@@ -96,7 +96,8 @@ pub enum GiveUpReason {
     },
     /// The client may not make the request.
     Forbidden,
-    /// The session has expired. An earlier request with the same turn whose answer was lost may have been carried out.
+    /// The session has expired. An earlier request with the same request id whose response was lost may have been
+    /// carried out.
     SessionExpired,
 }
 

@@ -1,4 +1,4 @@
-//! Everything that a member tells for the cluster's health verdict.
+//! Everything that a member reports for the cluster's health verdict.
 //!
 //! The order of the fields is part of the wire format. The last fields travel in a byte string, the extension, so that a
 //! later release can append more.

@@ -22,7 +22,7 @@ use crate::client::swarm::SwarmOperation;
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The highest position in any answer to the client; [`Position::ZERO`] before the first answer.
+    /// The highest position in any response to the client; [`Position::ZERO`] before the first response.
     pub position: Position,
     /// The requested operation.
     pub operation: Operation,
@@ -33,7 +33,7 @@ pub struct Request {
 pub enum Operation {
     /// Make blocks visible.
     ///
-    /// If all blocks come [without their bytes](UnverifiedBlock::is_name), nothing is changed. Either the answer is
+    /// If all blocks come [without their bytes](UnverifiedBlock::is_name), nothing is changed. Either the response says
     /// that all blocks are present already, with a good copy on the node, or
     /// [`HashMismatch`](crate::client::GiveUpReason::HashMismatch) names an absent block. A name without bytes is
     /// always a `HashMismatch` in a session, beside a block with bytes, and at nodes of commit 868a06d.
@@ -45,14 +45,14 @@ pub enum Operation {
     Get {
         /// At most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
-        /// How sure the answer has to be.
+        /// The consistency level of the read.
         consistency: Consistency,
     },
     /// Tell which blocks are visible, and their lengths.
     Stat {
         /// At most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
-        /// How sure the answer has to be.
+        /// The consistency level of the read.
         consistency: Consistency,
     },
     /// Make blocks invisible.
@@ -64,9 +64,9 @@ pub enum Operation {
     List {
         /// The end of the page before, or `None` for the first page.
         cursor: Option<ListCursor>,
-        /// The most blocks in the page; the node may send fewer.
+        /// The maximum number of blocks in the page; the node may send fewer.
         limit: u32,
-        /// How sure the answer has to be.
+        /// The consistency level of the read.
         consistency: Consistency,
     },
     /// Tell the status of the node, in its own view.
@@ -80,16 +80,16 @@ pub enum Operation {
     ChangeMembersAcceptingDataLoss(MembershipChange),
     /// Open a session.
     OpenSession,
-    /// Make blocks visible, each once; safe to repeat with the same turn after any outcome.
+    /// Make blocks visible, each once; safe to repeat with the same request id after any outcome.
     PutInSession {
-        /// The turn of the first block; every further block has the next turn.
+        /// The request id of the first block; each further block has the next id.
         request_id: RequestId,
         /// At most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
     },
-    /// Make blocks invisible, each once; safe to repeat with the same turn after any outcome.
+    /// Make blocks invisible, each once; safe to repeat with the same request id after any outcome.
     DeleteInSession {
-        /// The turn of the first block; every further block has the next turn.
+        /// The request id of the first block; each further block has the next id.
         request_id: RequestId,
         /// At most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,

@@ -25,10 +25,10 @@ use crate::client::swarm::SwarmResult;
 pub enum Response {
     /// The request was carried out.
     Success {
-        /// The position at which the answer is true: for a change, its place in the log; for a read, the last entry
-        /// applied before.
+        /// The position at which the response is true: for a change, its position in the log; for a read, the last
+        /// entry that was applied before it.
         position: Position,
-        /// The answer.
+        /// The result.
         result: OperationResult,
     },
     /// The request was refused, or its outcome is unknown.
@@ -44,17 +44,17 @@ pub enum OperationResult {
         /// The effects of the put.
         outcomes: Vec<PutOutcome>,
     },
-    /// For each block, in the order asked.
+    /// For each block, in the order requested.
     Get {
         /// The results of the get.
         blocks: Vec<GetResult>,
     },
-    /// For each block, in the order asked.
+    /// For each block, in the order requested.
     Stat {
         /// Whether the blocks are visible.
         presences: Vec<BlockPresence>,
     },
-    /// For each block, in the order asked.
+    /// For each block, in the order requested.
     Delete {
         /// The effects of the delete.
         outcomes: Vec<DeleteOutcome>,
@@ -66,9 +66,9 @@ pub enum OperationResult {
         /// Where the next page begins; `None` at the end of the listing.
         next: Option<ListCursor>,
     },
-    /// How the node is doing.
+    /// The node's status.
     Status(NodeStatus),
-    /// The outcome of a change of members.
+    /// The outcome of a membership change.
     ChangeMembers {
         /// Whether the members are as requested.
         outcome: ChangeMembersOutcome,
@@ -80,7 +80,7 @@ pub enum OperationResult {
     },
 }
 
-/// The outcome of a change of members; asking again is always safe.
+/// The outcome of a membership change; asking again is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ChangeMembersOutcome {
     /// The members were already as requested.
@@ -89,7 +89,7 @@ pub enum ChangeMembersOutcome {
     Changed,
     /// Not yet: ask again.
     NotYet {
-        /// The last obstacle, if the leader named any.
+        /// The last reason why the change couldn't proceed, if the leader gave one.
         refusal: Option<ChangeRefusal>,
     },
     /// The change will never be made.
@@ -128,7 +128,7 @@ pub enum GetResult {
     Absent,
     /// The block is visible, and the node has no readable copy of it yet: ask again, or elsewhere.
     Unreadable,
-    /// The answer is full: ask for the block again.
+    /// The response is full: ask for the block again.
     LeftOut,
 }
 
@@ -157,7 +157,7 @@ impl Response {
     /// Writes a frame, without copying blocks.
     ///
     /// # Errors
-    /// More elements than an answer may have, or more bytes than a frame may hold.
+    /// More elements than a response may have, or more bytes than a frame may hold.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
             Self::Success { position, result } => {
@@ -241,21 +241,21 @@ pub(super) enum WireResult {
     SessionOpened {
         session: SessionId,
     },
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     PutTimes(PutTimes),
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     Graph(DagResult),
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     PutProgress {
         delivered_bytes: Option<u64>,
     },
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     Dump(WireDumpResult),
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     Inspection(InspectionResult),
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     Bucket(BucketResult),
-    /// An answer with a type of its own.
+    /// A response with a type of its own.
     Swarm(Box<SwarmResult>),
 }
 

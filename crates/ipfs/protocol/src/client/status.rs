@@ -42,7 +42,7 @@ pub struct GroupStatus {
     pub log_first: LogIndex,
     /// The last entry in the member's log.
     pub log_last: Position,
-    /// The lost end of the member's log. The member gives no vote until the log holds the lost entries again.
+    /// The lost end of the member's log. The member doesn't vote until the log holds the lost entries again.
     pub lost_tail: Option<LostTail>,
     /// The last entry known to be committed.
     pub commit_index: LogIndex,
@@ -52,7 +52,7 @@ pub struct GroupStatus {
     pub blocks: u64,
     /// The total length of the visible blocks in bytes.
     pub block_bytes: u64,
-    /// Whether a voter may fail without a wait for a voter that is far behind; known to leaders alone.
+    /// Whether a voter can fail without writes having to wait for a voter that is far behind. Only a leader knows this.
     pub reserve: Option<QuorumReserve>,
     /// All members, with the node itself, at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
@@ -64,7 +64,7 @@ pub struct GroupStatus {
 pub struct MemberStatus {
     /// The member.
     pub node: NodeId,
-    /// Whether the member is counted.
+    /// Whether the member counts towards the quorum.
     pub kind: MemberKind,
     /// Whether the node reaches the member.
     pub connection: Connection,
@@ -79,33 +79,34 @@ pub struct MemberStatus {
     pub payload_lag_bytes: Option<u64>,
 }
 
-/// Whether one voter more than a majority is close to the end of the leader's log, in every configuration in force.
+/// Whether a majority of the voters plus one are nearly up to date with the leader's log, in every configuration in
+/// force.
 ///
-/// If not, the failure of a close voter stops all writes until another voter has copied the missing entries.
+/// If not, the failure of an up-to-date voter stops all writes until another voter has copied the missing entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuorumReserve {
     /// The group has at most two voters.
     Impossible,
-    /// Enough voters are close.
+    /// Enough voters are nearly up to date.
     Enough,
-    /// Too few voters are close.
+    /// Too few voters are nearly up to date.
     Short {
-        /// The voters that are not close, at most [`STATUS_ROWS_MAX`].
+        /// The voters that are far behind, at most [`STATUS_ROWS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
         far: Vec<NodeId>,
     },
 }
 
-/// Whether a member is counted.
+/// Whether a member counts towards the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum MemberKind {
-    /// The member votes and is counted.
+    /// The member votes, and counts towards the quorum.
     Voter,
-    /// The member receives the log and is not counted.
+    /// The member receives the log, but doesn't count towards the quorum.
     Learner,
-    /// The member becomes a voter with the change under way, and is already counted.
+    /// The membership change in progress makes the member a voter. It already counts towards the quorum.
     Joining,
-    /// The member leaves with the change under way, and is still counted.
+    /// The membership change in progress removes the member. It still counts towards the quorum.
     Leaving,
 }
 

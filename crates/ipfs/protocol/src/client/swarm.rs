@@ -32,13 +32,13 @@ pub enum SwarmOperation {
     },
     /// Tell the status of a pin's fetch. Needs no swarm.
     Fetch(PinId),
-    /// The same for the pin with this root, and with the extent and the name of the options.
+    /// Report the fetch status of the pin with this root, and with the extent and the name in the options.
     FetchOf(#[serde(with = "cid_bytes")] Cid, PinOptions),
-    /// List keys in their order, behind this one.
+    /// List keys in order, starting after this one.
     Keys(Option<IpnsKey>),
     /// Store a key under a name; a new Ed25519 key for `None`.
     AddKey(String, Option<PrivateKey>),
-    /// Tell the private key with this name.
+    /// Export the private key with this name.
     ExportKey(String),
     /// Delete the key with this name.
     RemoveKey(String),
@@ -53,13 +53,13 @@ pub enum SwarmOperation {
         /// How long readers may cache a record; `None` for the node's default.
         ttl_seconds: Option<u64>,
     },
-    /// End the publishing under the key with this name.
+    /// Stop publishing under the key with this name.
     Unpublish(String),
     /// Follow an IPNS name or a DNSLink domain.
     Resolve {
         /// The name, without `/ipns/`.
         name: String,
-        /// Whether the node's cache may answer.
+        /// Whether the result may come from the node's cache.
         may_be_cached: bool,
     },
     /// As [`OrderFetch`](Self::OrderFetch), for a pin with an owner or an expiry.
@@ -101,7 +101,7 @@ pub enum SwarmOperation {
     },
 }
 
-/// The answer to a [`SwarmOperation`]. The order of the variants is part of the wire format.
+/// The response to a [`SwarmOperation`]. The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SwarmResult {
@@ -113,13 +113,13 @@ pub enum SwarmResult {
     Fetch(Box<FetchStatus>),
     /// A page of keys. A page with fewer than [`KEYS_MAX`] keys is the last.
     Keys(#[serde(deserialize_with = "bounded::vec::<_, _, KEYS_MAX>")] Vec<IpnsKey>),
-    /// The key of a change.
+    /// The key that the request changed.
     Key(IpnsKey),
     /// An exported key.
     PrivateKey(PrivateKey),
     /// The value of a name.
     Resolved {
-        /// `/ipfs/CID`, perhaps with a path behind.
+        /// `/ipfs/CID`, possibly followed by a path.
         path: String,
         /// How long the value may be cached.
         ttl_seconds: u64,
@@ -136,29 +136,30 @@ pub enum SwarmFailureKind {
     Off,
     /// The key, reference or name wasn't found.
     Absent,
-    /// No peer answered. A later attempt may succeed.
+    /// No peer responded. A later attempt may succeed.
     Unreachable,
     /// The cluster or the disk failed. A later attempt may succeed.
     Failed,
 }
 
-/// How far the fetch of a pin has come.
+/// The progress of a pin's fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FetchStatus {
-    /// Whether the fetch goes on.
+    /// The phase of the fetch.
     pub phase: FetchPhase,
     /// The blocks that the pin covers.
     pub progress: Option<PinProgress>,
     /// A block that the pin waits for.
     #[serde(with = "cid_bytes::optional")]
     pub missing: Option<Cid>,
-    /// Who was asked for a missing block, each with the answer; at most [`ASKED_MAX`]. Empty while blocks arrive.
+    /// The sources that were asked for a missing block, each with its response; at most [`ASKED_MAX`]. Empty while
+    /// blocks arrive.
     #[serde(deserialize_with = "bounded::vec::<_, _, ASKED_MAX>")]
     pub asked: Vec<String>,
 }
 
-/// Whether a fetch goes on. The order of the variants is part of the wire format.
+/// The phase of a fetch. The order of the variants is part of the wire format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum FetchPhase {
@@ -219,14 +220,14 @@ impl fmt::Debug for PrivateKey {
     }
 }
 
-/// The most origins of an order.
+/// The maximum number of origins in a fetch request.
 pub const ORIGINS_MAX: usize = 20;
 
-/// The most keys of a page.
+/// The maximum number of keys on a page.
 pub const KEYS_MAX: usize = 64;
 
-/// The most sources that a status names.
+/// The maximum number of sources that a status names.
 pub const ASKED_MAX: usize = 32;
 
-/// The most bytes of a private key.
+/// The maximum number of bytes of a private key.
 pub const PRIVATE_KEY_BYTES_MAX: usize = 16 << 10;

@@ -37,7 +37,7 @@ impl SwarmOperation {
 }
 
 impl SwarmResult {
-    /// Writes a frame, with the position at which the answer is true.
+    /// Writes a frame, with the position at which the response is true.
     ///
     /// # Errors
     /// More bytes than a frame may hold.
@@ -60,7 +60,7 @@ impl SwarmResult {
     }
 }
 
-/// Well within the header that a connection carries.
+/// The maximum size of a request, well below a connection's limit for frame headers.
 const REQUEST_BYTES_MAX: usize = 32 << 10;
 
 #[cfg(test)]

@@ -18,9 +18,9 @@ pub enum StopVerdict {
     Yes,
     /// The cluster needs the member now, for at least one reason.
     NotNow(Vec<String>),
-    /// The other voters are no majority.
+    /// The other voters aren't a majority.
     TooFewVoters,
-    /// The node is no member.
+    /// The node isn't a member.
     NoMember,
 }
 
@@ -35,7 +35,7 @@ pub fn committed(seen: &ClusterObservations) -> Option<LogIndex> {
 /// A problem doesn't count if the stop can't make it worse: blocks that all voters lack, and full disks if writes don't
 /// depend on `node`. The only holder of an IPNS key must wait until another member has fetched it.
 ///
-/// Under writes, no follower has the leader's commit index of the same moment, so pass an earlier result of
+/// While writes are running, followers always trail the leader's current commit index, so pass an earlier result of
 /// [`committed`](fn@committed).
 #[must_use]
 pub fn can_stop(seen: &ClusterObservations, node: NodeId, committed: LogIndex) -> StopVerdict {
@@ -115,7 +115,8 @@ fn all_lack_the_same(seen: &ClusterObservations, leader: &GroupStatus) -> bool {
     digests.next().flatten().is_some_and(|first| digests.all(|digest| digest == Some(first)))
 }
 
-/// A lag that is too small for a problem, but may include a write that only the stopping member shares with the leader.
+/// Describes a lag that is too small to count as a problem, but may include a write that only the stopping member and
+/// the leader have.
 fn lag(own: Option<&GroupStatus>, leader: &GroupStatus, committed: LogIndex) -> Option<String> {
     let Some(own) = own else { return Some("has not reported its log".to_owned()) };
     // A new leader's commit index says nothing before an entry of its own term is committed.

@@ -95,7 +95,7 @@ pub(crate) const fn store_problem(store: StoreHealth, free_bytes: Option<u64>) -
     }
 }
 
-/// The number of blocks that a member far behind has, and that of the cluster; `None` if the member is close.
+/// For a member that is far behind, its number of blocks and the cluster's; `None` if the member is nearly up to date.
 #[must_use]
 pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> {
     let report = seen.report(node)?;
@@ -213,7 +213,7 @@ fn problem(view: &GroupStatus, node: NodeId, kind: ProblemKind) -> HealthProblem
     HealthProblem { node: Some(node), is_learner, kind }
 }
 
-/// A smaller lag is usual under load.
+/// The lag, in entries, from which a member counts as far behind. A smaller lag is usual under load.
 const FAR_ENTRIES: u64 = 1_000;
 const FAR_BLOCKS: u64 = 10_000;
 const FAR_BYTES: u64 = 64 << 20;
@@ -221,5 +221,5 @@ const FAR_BYTES: u64 = 64 << 20;
 /// How long after its start a node has connected to all reachable members.
 const CONNECTED_WITHIN_MS: u64 = 30_000;
 
-/// Synchronized clocks differ by far less.
+/// The largest tolerated clock offset. Synchronized clocks differ by far less.
 const CLOCK_SECONDS_MAX: u64 = 60;

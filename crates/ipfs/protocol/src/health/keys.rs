@@ -27,8 +27,8 @@ pub(crate) fn damaged_copies(seen: &ClusterObservations, view: &GroupStatus, los
     view.members.iter().filter_map(|member| damaged(member.node)).filter(|(_, id)| !lost.contains(id)).collect()
 }
 
-/// The keys that all responding members lack, published ones first. Empty if a member doesn't tell, since it may have
-/// any key.
+/// The keys that all responding members lack, published ones first. Empty if a member doesn't report its keys, since it
+/// may have any key.
 fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<NodeId>) -> Vec<String> {
     let mut lists = Vec::new();
     for node in view.members.iter().map(|member| member.node).filter(|node| Some(*node) != except && seen.is_up(*node))

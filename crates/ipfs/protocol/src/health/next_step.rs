@@ -91,7 +91,7 @@ pub enum NextStep {
         /// Its address, if known.
         address: Option<String>,
     },
-    /// Force a recovery without these voters, whose own recovery was undone, since the others are no majority.
+    /// Force a recovery without these voters, whose own recovery was undone, since the others aren't a majority.
     RecoverWithout(Vec<NodeId>),
     /// Rename one of the IPNS keys that have the same name.
     RenameKey,
@@ -129,7 +129,7 @@ impl NextStep {
             return Some(Self::LiftFences { nodes: fenced.map(|report| report.status.node).collect(), by });
         }
         if problems.iter().any(|problem| matches!(problem.kind, ProblemKind::Removed(Some(_)))) {
-            // A later recovery of another member decides who is left.
+            // If another member was recovered later, that recovery decides which members remain.
             return None;
         }
         if has_quorum || seen.is_up(node) {

@@ -172,7 +172,7 @@ impl ClusterObservations {
         self.report(node)?.superseded_by
     }
 
-    /// A node of another history, if a responding node has fenced itself because of it.
+    /// A node from a different cluster history, if a responding node has fenced itself because of it.
     #[must_use]
     pub fn replaced_by(&self) -> Option<NodeId> {
         self.reports().find_map(replaced_by)
@@ -184,7 +184,8 @@ impl ClusterObservations {
     }
 }
 
-/// The node of another history because of which this one has fenced itself. A removal is reported by a member instead.
+/// The node from a different cluster history that caused this node to fence itself. An ordinary removal is reported by
+/// a member instead.
 pub(crate) fn replaced_by(report: &MemberReport) -> Option<NodeId> {
     report.superseded_by.filter(|by| report.group().is_some_and(|own| !is_member(own, *by)))
 }

@@ -24,7 +24,7 @@ pub struct HealthProblem {
 pub enum ProblemKind {
     /// No member responds.
     NoMembers,
-    /// The voters that respond and may vote are no majority.
+    /// The voters that respond and may vote aren't a majority.
     TooFewVoters,
     /// A majority responds, but follows no leader.
     NoLeader,
@@ -62,7 +62,7 @@ pub enum ProblemKind {
     CatchingUp(Option<(u64, u64)>),
     /// The node is looking for missing blocks, or repairing them.
     LacksCopies,
-    /// The node told only its status, for this cause.
+    /// The node reported only its status, for this cause.
     HealthUnknown(String),
     /// The bucket keeps the objects from before a forced recovery or a takeover.
     AwaitsAdoption,
@@ -120,7 +120,7 @@ impl fmt::Display for HealthProblem {
     }
 }
 
-/// For a node's problem, the text lacks its subject.
+/// For a node's problem, the text omits the subject, which is the node.
 impl fmt::Display for ProblemKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(f, &NodeNames::default())

@@ -3,7 +3,7 @@
 use crate::client::{Connection, GroupStatus, MemberKind};
 use blockraft_types::NodeId;
 
-/// How many of the voters that count can fail before they are no majority; `None` if they already are none.
+/// How many of the counted voters can fail while the rest are still a majority; `None` if they already aren't one.
 pub(crate) fn spare_voters(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> Option<usize> {
     let spare = |side| {
         let voters = view.members.iter().filter(|member| [MemberKind::Voter, side].contains(&member.kind));

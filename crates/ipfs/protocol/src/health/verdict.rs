@@ -91,7 +91,7 @@ impl HealthVerdict {
             .or_else(|| NextStep::after_undo(seen, &problems, leader.is_some()))
             .or_else(|| NextStep::of(&problems, view));
         let step = match step {
-            // Names expire, while an adoption can wait.
+            // Missing keys come first: IPNS names expire, while an adoption can wait.
             None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),
             None if !damaged_keys.is_empty() => Some(NextStep::RepairKey),
             None if key_conflict.is_some() => Some(NextStep::RenameKey),

@@ -97,7 +97,7 @@ proptest! {
                     prop_assert_eq!(chain, model.point(index).chain, "chain at {}", index);
                 }
             }
-            // Forgotten digests stay forgotten, even if a truncation makes room.
+            // Forgotten digests stay forgotten, even if a truncation frees capacity.
             held_from = held_from
                 .max(committed.max(model.anchor) + 1)
                 .max((model.last() + 1).saturating_sub(tail_entries_max))

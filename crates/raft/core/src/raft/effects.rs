@@ -29,10 +29,10 @@ impl Raft {
     ///
     /// Steady replication allocates nothing in the core if the caller reuses one `Ready`, drains its vectors, and calls
     /// [`recycle_heads`](Self::recycle_heads) and [`recycle_range`](Self::recycle_range). The core takes back no buffer
-    /// with room for more than 4,096 items. Spare buffers affect neither behaviour nor `Eq` and `Hash`.
+    /// with a capacity of more than 4,096 items. Spare buffers affect neither behaviour nor `Eq` and `Hash`.
     #[must_use = "`ready` has new effects only if the result is `true`"]
     pub fn refill_ready(&mut self, ready: &mut Ready) -> bool {
-        // First, since a leader sends only entries that the caller has been given.
+        // Take the batch first, since a leader sends only entries that the caller has been given.
         let persist = self.member.take_persist();
         if let RoleState::Leader(leader) = &mut self.role {
             leader.send_due(&mut self.member);
@@ -63,7 +63,7 @@ impl Raft {
         self.member.durability.recycle(heads);
     }
 
-    /// Takes the buffer of a range back for a later range. The core still needs to hear whether the range was sent.
+    /// Takes the buffer of a range back for a later range. The caller must still report whether the range was sent.
     pub fn recycle_range(&mut self, range: AppendRange) {
         self.member.outbox.term_buffers.keep(range.terms);
     }

@@ -1,4 +1,4 @@
-//! What a member knows of single entries of its log.
+//! Looks up the terms and digests of single log entries.
 
 use blockraft_types::{LogIndex, Position, Term};
 
@@ -6,7 +6,7 @@ use crate::log_point::LogPoint;
 use crate::raft::Raft;
 
 impl Raft {
-    /// The compacted end of the log.
+    /// The point before the first entry, up to which the log is compacted.
     #[must_use]
     pub const fn anchor(&self) -> LogPoint {
         self.member.log.anchor()

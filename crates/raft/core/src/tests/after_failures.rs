@@ -54,7 +54,7 @@ pub(super) fn a_term_that_is_known_by_a_snapshot_alone_is_written_down() {
     assert_eq!(member.log.hard_state, hard_state);
 }
 
-/// The requests leave with the own vote. Earlier answers were forged.
+/// Vote requests are sent only once the candidate's own vote is durable, so earlier responses are forged.
 #[test]
 pub(super) fn nobody_leads_by_votes_that_it_has_not_asked_for() {
     let mut member = Solo::new(1, &[1]);

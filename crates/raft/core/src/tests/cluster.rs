@@ -1,7 +1,7 @@
 //! The cluster harness: members, their disks, the network between them, and the invariants, checked after every step.
 //!
 //! All events come from the caller, who ticks, delivers, completes writes and crashes. The harness performs the effects
-//! of a member as a driver would, and judges them against the contents of the disks.
+//! of a member as a driver would, and checks them against the contents of the disks.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::format;
@@ -219,7 +219,7 @@ impl Cluster {
         ticket
     }
 
-    /// Asks for another configuration and returns the answer, if the node is up.
+    /// Asks for another configuration and returns the response, if the node is up.
     pub(super) fn change(
         &mut self,
         id: NodeId,
@@ -557,7 +557,7 @@ impl Cluster {
         }
     }
 
-    /// Judges a message before sending: every claim must be backed by the sender's disk.
+    /// Checks a message before sending: every claim must be backed by the sender's disk.
     fn send(&mut self, id: NodeId, to: NodeId, message: Message) {
         let durable = self.node(id).disk.hard_state.term;
         let term_is_durable = |term: Term| term <= durable;

@@ -1,4 +1,5 @@
-//! Progress that a group must make despite long lines, slow disks, and members that are away, leave or move.
+//! Progress that a group must make despite high-latency links, slow disks, and members that are down, leave or change
+//! their address.
 
 use blockraft_types::message::{Ballot, RequestVoteReply, VoteVerdict};
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, Role, Term};
@@ -8,7 +9,7 @@ use super::solo::{OTHER, PEER, SELF, Solo, heartbeat_reply};
 use crate::ready::ChangeOutcome;
 use crate::{Config, Input};
 
-/// Answers to heartbeats overtake an acknowledgement that waits for a disk. The leader sends again, in another stream.
+/// Heartbeat responses overtake an acknowledgement that waits for a disk. The leader sends again, in another stream.
 #[test]
 pub(super) fn an_acknowledgement_counts_however_often_the_leader_has_sent_again() {
     let mut leader = Solo::new(0, &[]);
@@ -25,7 +26,7 @@ pub(super) fn an_acknowledgement_counts_however_often_the_leader_has_sent_again(
     assert_eq!(leader.raft.commit_index(), LogIndex(1));
 }
 
-/// The requests leave with the candidate's own vote, so no answer can have come yet.
+/// Vote requests are sent only once the candidate's own vote is durable, so no response can have arrived yet.
 #[test]
 pub(super) fn a_candidate_gives_its_disk_the_time_that_a_vote_takes() {
     let mut member = Solo::new(0, &[]);

@@ -232,7 +232,7 @@ fn changes_that_make_no_sense_are_refused_by_name() {
 #[test]
 fn a_change_that_its_new_voters_could_not_finish_is_not_begun() {
     let mut leader = leader_with_learner();
-    // Nodes 2 and 3 go on answering, node 4 falls silent.
+    // Nodes 2 and 3 keep responding, node 4 falls silent.
     for round in 1..8 {
         leader.tick(5);
         leader.hear(PEER, heartbeat_reply(1, round, 2));
@@ -293,7 +293,7 @@ fn an_operator_may_give_up_a_change_that_is_not_committed() {
 
 #[test]
 fn a_change_is_never_given_up_by_another_leader_nor_in_another_term() {
-    // As far as a later leader knows, the joint entry may be committed, and the new voters may go on alone.
+    // As far as a later leader knows, the joint entry may be committed, and the new voters may continue alone.
     let mut member = stuck().restarted();
     assert!(active_membership(&member).is_joint());
     member.lead_with(&[PEER, NEW]);

@@ -1,7 +1,7 @@
-//! Every mistake of `tests/mutations/core.toml` must violate an invariant.
+//! Every mutation in `tests/mutations/core.toml` must violate an invariant.
 //!
-//! Without the mistake, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MISTAKE` chooses a
-//! mistake by name.
+//! Without the mutation, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MISTAKE`
+//! chooses a mutation by name.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::println;

@@ -205,7 +205,7 @@ impl Stage {
                 self.cluster.step(node(1), Input::PayloadWaiting { index });
             }
             "repeat-heartbeat-reply" => {
-                // An answer from the past: the sender repeats the answer to an earlier round.
+                // A stale response: the sender repeats its response to an earlier round.
                 let round = ReadRound(option(words, "round").expect("a round").parse().expect("a number"));
                 let term = self.cluster.raft(node(2)).term();
                 let last_durable = self.cluster.raft(node(1)).status().durable_index;

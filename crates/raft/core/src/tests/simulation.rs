@@ -58,7 +58,7 @@ struct Simulation {
     demotions: u64,
 }
 
-/// A cluster and a mix of faults, drawn from `seed`, through `ticks` of trouble and a healing.
+/// Runs a cluster with a mix of faults, both drawn from `seed`, for `ticks`, and then heals the faults.
 pub(super) fn run(seed: u64, ticks: u64) -> Outcome {
     let mut simulation = Simulation::new(seed);
     for _ in 0..ticks {
@@ -110,7 +110,7 @@ impl Simulation {
         self.pass();
     }
 
-    /// Passes one tick of the world.
+    /// Advances the simulation by one tick.
     fn pass(&mut self) {
         self.now += 1;
         for id in self.cluster.ids() {

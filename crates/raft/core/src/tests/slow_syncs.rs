@@ -75,7 +75,7 @@ fn run(seed: u64, sync: impl Fn(u64) -> u64 + Copy) -> (usize, usize) {
     group.repeated()
 }
 
-/// Two heartbeats are answered within ten ticks, whatever the disk does.
+/// Two heartbeats get responses within ten ticks, whatever the disk does.
 #[test]
 fn a_follower_whose_disk_is_slow_now_and_then_gets_each_entry_once() {
     for &ticks in sized(&[25][..], &[12, 15, 20, 25]) {

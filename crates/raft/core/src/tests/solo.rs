@@ -30,7 +30,7 @@ pub(super) struct Solo {
     pub(super) committed: Vec<CommittedRange>,
     pub(super) config: Config,
     wanted: Option<SnapshotOffer>,
-    /// The answers to requested changes of members.
+    /// The responses to requested membership changes.
     pub(super) responses: Vec<Result<ChangeOutcome, ChangeRefusal>>,
     tickets: Vec<PersistTicket>,
     sealed: Vec<SealedMessage>,
@@ -188,7 +188,7 @@ impl Solo {
         self.log.heads.iter().map(|head| head.position.term.0).collect()
     }
 
-    /// The answers to appends since the last look.
+    /// The append responses since the last call.
     pub(super) fn take_append_responses(&mut self) -> Vec<AppendVerdict> {
         let responses = self.take_said().into_iter().filter_map(|(_, message)| match message {
             Message::AppendEntriesReply(AppendEntriesReply { verdict, .. }) => Some(verdict),
@@ -197,7 +197,7 @@ impl Solo {
         responses.collect()
     }
 
-    /// The answers to votes since the last look.
+    /// The vote responses since the last call.
     pub(super) fn take_vote_responses(&mut self) -> Vec<(Term, VoteVerdict)> {
         let responses = self.take_said().into_iter().filter_map(|(_, message)| match message {
             Message::RequestVoteReply(reply) => Some((reply.term, reply.verdict)),
@@ -206,7 +206,7 @@ impl Solo {
         responses.collect()
     }
 
-    /// Asks for another configuration and returns the answer.
+    /// Asks for another configuration and returns the response.
     pub(super) fn change(&mut self, change: MembershipChange) -> Result<ChangeOutcome, ChangeRefusal> {
         self.step(Input::ChangeMembership { ticket: ChangeTicket(1), change });
         self.responses.pop().expect("every change is answered")

@@ -96,7 +96,8 @@ pub enum ApplyMode {
     InLoop,
     /// On the thread `apply`, where it may block. The loop applies only entries that are [quick](StateMachine::is_quick).
     ///
-    /// The future resolves after the last turn of the loop. [`DriverHandle::stopped`] also waits for the state machine.
+    /// The future resolves after the last iteration of the loop. [`DriverHandle::stopped`] also waits for the state
+    /// machine.
     Thread,
     /// For simulations: in [`ApplyQueue::run`], which stands in for the thread `apply`.
     #[doc(hidden)]
@@ -104,7 +105,7 @@ pub enum ApplyMode {
 }
 
 impl FutureOptions {
-    /// With the system's clock.
+    /// Creates options that use the system clock.
     #[must_use]
     pub const fn new(apply: ApplyMode) -> Self {
         Self { apply, now: Instant::now }
@@ -118,15 +119,16 @@ impl FutureOptions {
     }
 }
 
-/// A loop that runs while polled, and ends when dropped.
+/// A loop that runs while polled, and stops when dropped.
 struct PolledLoop<O: Send + 'static, G: AppendGate> {
-    /// `None` after the end.
+    /// `None` once the driver has stopped.
     running: Option<(DriverLoop<O, G>, ApplyThread)>,
     items: VecDeque<InboxItem<O, G::Event>>,
 }
 
 impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
-    /// Takes a few turns, and leaves `waker` for further items. Returns the time of the next tick; `None` at the end.
+    /// Runs a few iterations of the loop, and registers `waker` for further items. Returns the time of the next tick,
+    /// or `None` once the driver has stopped.
     fn take_turns(&mut self, waker: &Waker) -> Option<Instant> {
         let (raft, apply) = self.running.as_mut()?;
         let turned = catch_unwind(AssertUnwindSafe(|| {
@@ -158,7 +160,8 @@ impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
         if !matches!(apply, ApplyThread::Own { .. }) {
             return end(raft, apply, reason);
         }
-        // The end waits for the state machine's disk, which a runtime must not do unless no thread can be started.
+        // Stopping waits for the state machine's disk, so it runs on the async runtime only if no thread can be
+        // started.
         let (persisted, received) = mpsc::channel();
         drop(Builder::new().name("raft".into()).spawn(move || {
             if let Ok((raft, apply, reason)) = received.recv() {
@@ -177,5 +180,5 @@ impl<O: Send + 'static, G: AppendGate> Drop for PolledLoop<O, G> {
     }
 }
 
-/// One turn for the waiting items, and one for the resulting reports of log and state machine.
+/// One iteration for the waiting items, and one for the resulting reports from the log and the state machine.
 const TURNS_PER_POLL: usize = 2;

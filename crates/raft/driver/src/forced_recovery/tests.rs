@@ -1,4 +1,4 @@
-//! A survivor of three members goes on alone with the whole log.
+//! A survivor of three members continues alone with the whole log.
 
 use std::collections::BTreeSet;
 

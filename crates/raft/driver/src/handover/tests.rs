@@ -81,7 +81,7 @@ fn nobody_to_hand_over_to_is_no_attempt() {
     assert!(handover.is_due(8, Term(1)));
 }
 
-/// A voter that answers heartbeats may still decline to lead, without a reply, for example while its disk stalls.
+/// A voter that responds to heartbeats may still decline to lead, without a reply, for example while its disk stalls.
 #[test]
 fn who_did_not_take_the_role_is_asked_again_only_after_the_others() {
     let mut handover = Handover::default();

@@ -40,7 +40,7 @@ impl<G: AppendGate> Replica<G> {
         self.writes.push(reset, Batch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
     }
 
-    /// The entry for a head from the core. The body is known before the core hears of the entry.
+    /// Builds the entry for a head from the core. The body is always stored before the entry is passed to the core.
     fn entry(&mut self, head: EntryHead, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
         let position = head.position;
         if let Some(entry) = self.cache.get(position.index).filter(|entry| entry.head == head) {

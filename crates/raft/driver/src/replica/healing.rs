@@ -1,4 +1,4 @@
-//! Gets unreadable entries out of the log, and out of the way of the followers that need them.
+//! Removes unreadable entries from the log, and unblocks the followers that need them.
 //!
 //! A leader first hands over, because another voter can probably send the entries. In any role, the member then compacts
 //! its log past the damage: its next start succeeds, and a follower that still lacks the entries is offered a snapshot.
@@ -23,7 +23,7 @@ impl<G: AppendGate> Replica<G> {
         index > self.compaction.anchor() && self.damage.add(self.tick, index, error.to_owned())
     }
 
-    /// A compaction has failed at its last entry, which a log store reads to get the new anchor.
+    /// Handles a compaction that failed at its last entry, which a log store reads to get the new anchor.
     pub(super) fn compaction_refused(&mut self, index: LogIndex, what: String) {
         self.compaction.give_up();
         if self.note_damage(index, &what) {
@@ -31,11 +31,11 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// The entry through which the log must be compacted to lose its first damaged entry, if that is possible now.
+    /// The entry through which the log must be compacted to drop its first damaged entry, if that is possible now.
     pub(super) fn healing_goal(&self) -> Option<LogIndex> {
         let first = self.damage.first_after(self.tick, HEALING_TICKS)?;
         let limit = self.reach().limit;
-        // As far as possible, because damage rarely affects only one entry.
+        // Compact as far as possible, because damage rarely affects only one entry.
         let goals = [self.damage.last_intact(self.sparing_followers(first, limit)), limit];
         goals.into_iter().find(|goal| *goal > first)
     }
@@ -68,7 +68,7 @@ impl<G: AppendGate> Replica<G> {
         known.or(cached).or_else(|| self.first_applied.filter(|anchor| anchor.position.index == index))
     }
 
-    /// From now on, no entry up to `anchor` is sent.
+    /// Makes the log begin after `anchor`: from now on, no entry up to `anchor` is sent.
     pub(super) fn begin_log_after(&mut self, anchor: Anchor) {
         if anchor.position.index >= self.raft.anchor().position.index {
             self.ranges.set_anchor(anchor);
@@ -77,5 +77,5 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// The time for a handover or a successful read, which are both cheaper than a snapshot.
+/// How long to wait for a handover or a successful read, which are both cheaper than a snapshot.
 const HEALING_TICKS: u64 = 50;

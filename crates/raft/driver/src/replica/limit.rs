@@ -8,7 +8,7 @@ use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
-    /// What this member reports to its leader.
+    /// The condition that this member reports to its leader.
     pub(crate) fn condition(&self) -> MemberCondition {
         MemberCondition {
             applied: self.backlog.applied(),
@@ -109,5 +109,5 @@ fn admit(gate: &mut impl AppendGate, entries: &[Entry], allowed: Option<usize>) 
     (if asked.is_empty() { 0 } else { gate.admit(asked).min(asked.len()) }, allowed.is_some())
 }
 
-/// The alarm about a full log is repeated after so many tolerances: a minute.
+/// The alarm about a full log is repeated after this many tolerance periods: a minute.
 const REMINDER_TOLERANCES: u64 = 20;

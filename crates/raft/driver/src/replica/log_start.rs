@@ -15,7 +15,8 @@ impl<G: AppendGate> Replica<G> {
         self.compaction.found(sizes);
     }
 
-    /// The state machine isn't known to store configurations; `first` is the first one in the log.
+    /// Watches for configuration entries, since the state machine isn't known to store them. `first` is the first one
+    /// in the log.
     pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) {
         self.effects.extend(self.retention.watch_memberships(first).map(Effect::Alarm));
     }
@@ -29,7 +30,7 @@ impl<G: AppendGate> Replica<G> {
         self.healing_goal().or_else(|| self.gate.compaction_wanted().max(stuck))
     }
 
-    /// Lets the core judge a snapshot, and drops the state that the snapshot replaces.
+    /// Lets the core check a snapshot, and drops the state that the snapshot replaces.
     pub(super) fn install(&mut self, snapshot: Snapshot) {
         let point = snapshot.point;
         let before = self.raft.anchor();
@@ -86,7 +87,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     pub(super) fn compacted(&mut self, anchor: Anchor) {
-        // A snapshot may have taken the log's place meanwhile.
+        // A snapshot may have replaced the log meanwhile.
         if anchor.position.index < self.compaction.anchor() {
             return;
         }
@@ -103,7 +104,8 @@ impl<G: AppendGate> Replica<G> {
         let limit = self.reach().limit;
         let Some(step) = self.compaction.next_step(limit) else { return };
         let goal = self.compaction.goal().map_or(step, |goal| goal.min(limit));
-        // One step passes all damage, because a log store may read the entries that a step ends at or leaves behind.
+        // A single step covers all damaged entries, because a log store may read the entries that a step ends at or
+        // leaves behind.
         let passes_damage = self.damage.first().is_some_and(|first| first <= goal);
         let through = if passes_damage { self.damage.last_intact(goal) } else { step };
         if through > self.compaction.anchor() {

@@ -37,5 +37,5 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// How much is read at once.
+/// How many bytes are read at once.
 const READ_BYTES: u64 = 4 << 20;

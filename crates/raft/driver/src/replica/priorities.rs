@@ -38,7 +38,7 @@ impl<G: AppendGate> Replica<G> {
         Some(to)
     }
 
-    /// Takes the news from `from` that this member is the target of an explicit transfer.
+    /// Handles the report from `from` that this member is the target of an explicit leadership transfer.
     pub(super) fn take_choice(&mut self, from: NodeId) {
         if self.role.role == Role::Leader {
             self.chosen_term = Some(self.role.term);

@@ -1,4 +1,4 @@
-//! Brings proposals past the log's limit and the gate to the core.
+//! Checks proposals against the log's limit and the gate, and passes them to the core.
 
 use blockraft_core::{BodyHead, ProposalTicket};
 use blockraft_types::{Role, Term};
@@ -17,7 +17,8 @@ impl<G: AppendGate> Replica<G> {
         if !self.has_space_for_proposals() {
             return self.refuse(ticket, NotProposed::Full);
         }
-        // The digest comes before the gate's check: a follower that finds the same digest has the checked bytes.
+        // The digest is computed before the gate's check, so a follower that computes the same digest has the bytes
+        // that were checked.
         let Some(head) = BodyHead::of(&body) else {
             let bytes = body.len() as u64;
             let bytes_max = u64::from(u32::MAX);

@@ -1,4 +1,4 @@
-//! Turns appends ordered by the core into messages, or into reads of the log.
+//! Turns the appends that the core requests into messages, or into reads of the log.
 
 use blockraft_core::{AppendRange, Input};
 use blockraft_log::ReadError;
@@ -51,7 +51,7 @@ impl<G: AppendGate> Replica<G> {
             RangeStep::Refuse(range, first, unfilled) => {
                 self.raft.step(Input::Unreachable { peer: range.to });
                 let (index, what) = match unfilled {
-                    // The core will soon hear of the compaction and act by itself.
+                    // The core will soon be notified of the compaction, and handles it itself.
                     FillFailure::Unreadable(ReadError::Compacted { .. }) => return,
                     FillFailure::Unreadable(error @ ReadError::Damaged { index, .. }) => (index, error.to_string()),
                     FillFailure::Unreadable(ReadError::Failed { source, .. }) => {

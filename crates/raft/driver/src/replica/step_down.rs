@@ -58,7 +58,7 @@ impl<G: AppendGate> Replica<G> {
         self.reports.unfit().collect()
     }
 
-    /// Tells the core of a stalled disk, which ends a leadership.
+    /// Tells the core of a stalled disk, which makes a leader step down.
     ///
     /// Members often share a disk or a storage service, and an election would only lengthen a common stall. So a leader
     /// gives up early only if another voter keeps storing entries, and never if an election needs its own stored vote.

@@ -137,7 +137,7 @@ impl Campaign {
         }
     }
 
-    /// All faults end: the cluster must come to rest, with another proposal committed on every member.
+    /// Ends all faults. The cluster must then converge, and commit another proposal on every member.
     fn recover(&mut self) {
         for payload in self.payloads.clone() {
             self.cluster.announce(&payload);

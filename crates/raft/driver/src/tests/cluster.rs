@@ -374,7 +374,7 @@ impl Node {
         true
     }
 
-    /// Reads the requested entries without an answer.
+    /// Reads the requested entries without responding.
     pub(super) fn read(&mut self, nth: usize) {
         let reader = self.log.reader();
         if let Some(reading) = self.reads.get_mut(nth) {
@@ -382,7 +382,7 @@ impl Node {
         }
     }
 
-    /// Reads the entries, unless read before, and answers.
+    /// Reads the entries, unless read before, and responds.
     pub(super) fn respond_to_read(&mut self, nth: usize) -> bool {
         if self.reads.len() <= nth {
             return false;

@@ -111,7 +111,7 @@ pub(super) fn a_compaction_drops_a_few_megabytes_at_a_time() {
         group.run(1);
         log_bytes.push(group.leader().unwrap().status().log_bytes);
     }
-    // The loop takes two turns for each tick here.
+    // The loop runs two iterations for each tick here.
     assert!(log_bytes.windows(2).all(|pair| pair[0].saturating_sub(pair[1]) <= 2 * (4 << 20)), "{log_bytes:?}");
     assert_eq!(log_bytes.last(), Some(&0));
 }

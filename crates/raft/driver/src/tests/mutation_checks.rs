@@ -1,4 +1,4 @@
-//! Planted mistakes must make the tests of the crate fail. Part of `cargo xtask ci --only mutations`.
+//! Mutations must make the tests of the crate fail. Part of `cargo xtask ci --only mutations`.
 
 use std::panic::catch_unwind;
 

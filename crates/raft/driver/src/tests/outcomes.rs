@@ -1,4 +1,4 @@
-//! Answers to the callers of accepted proposals.
+//! Responses to the callers of accepted proposals.
 
 use std::sync::Arc;
 

@@ -247,8 +247,8 @@ async fn hand_over(trio: &Trio, from: NodeId, to: NodeId) -> Term {
     roles.borrow().term
 }
 
-/// The leader of term 1 gets a proposal but has no room; leadership moves away and back, and then the leader has room.
-/// The caller has seen the new terms, and may have repeated the command and undone it since.
+/// The leader of term 1 gets a proposal but has no capacity; leadership moves away and back, and then the leader has
+/// capacity. The caller has seen the new terms, and may have repeated the command and undone it since.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_waited_for_capacity_in_one_term_never_enters_the_log_in_another() {
     let trio = Trio::start(DriverConfig { proposals_max: 1, ..config_with_long_timeouts() });

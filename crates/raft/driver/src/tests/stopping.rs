@@ -1,4 +1,4 @@
-//! A member that can't go on reports the reason, whatever else fails meanwhile.
+//! A member that can't continue reports the reason, whatever else fails meanwhile.
 
 use core::fmt;
 use std::sync::Arc;

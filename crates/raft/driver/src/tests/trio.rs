@@ -1,4 +1,4 @@
-//! Whole drivers with threads, over the in-process network and logs in memory with injected faults.
+//! Complete drivers with threads, over the in-process network and logs in memory with injected faults.
 
 use core::fmt;
 use core::future::Future;
@@ -26,7 +26,7 @@ use crate::outbox::TransportOutbox;
 use crate::state_machine::{ApplyError, BackgroundFlush, FlushError, StateMachine};
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 
-/// Answers each entry with its body, fails on `POISON`, and panics on `PANIC`. All bodies but `SLOW` are quick.
+/// Responds to each entry with its body, fails on `POISON`, and panics on `PANIC`. All bodies but `SLOW` are quick.
 pub(super) struct Echo {
     applied: Anchor,
     /// While locked, no entry is applied.

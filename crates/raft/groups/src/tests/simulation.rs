@@ -5,7 +5,7 @@
 //! - all members of a group apply the same commands, and none of another group;
 //! - every acknowledged command is there at the end;
 //! - a deleted member never starts again, although the hosts keep trying;
-//! - after the faults, every group takes writes, and a member of its highest priority becomes and stays the leader;
+//! - after the faults, every group accepts writes, and a member of its highest priority becomes and stays the leader;
 //! - after a forced recovery, the removed members are fenced, whatever the survivor's host knows about theirs.
 
 mod ledger;

@@ -46,7 +46,7 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     }
 }
 
-/// Node 2 answers with `remembered`, but loses the first question.
+/// Node 2 responds with `remembered`, but loses the first request.
 async fn remembers(network: &Network, remembered: HighWaterMark) {
     let endpoint = network.endpoint(peer(2));
     let mut lost = false;
@@ -112,7 +112,7 @@ async fn members_that_start_together_do_not_wait_for_each_other() {
     assert!(begun.elapsed() < Duration::from_millis(200), "{:?}", begun.elapsed());
 }
 
-/// A transport that has news at any time, as long as the runtime lets it go on.
+/// A transport that always has an incoming event, as long as the runtime lets it continue.
 #[derive(Debug)]
 struct Noisy;
 

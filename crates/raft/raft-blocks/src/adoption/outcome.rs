@@ -1,4 +1,4 @@
-//! The results of an adoption, and what it has skipped.
+//! The results of an adoption, including the blocks that it skipped.
 
 use core::fmt;
 use std::io;
@@ -48,7 +48,7 @@ impl fmt::Display for PartialAdoption {
 
 impl core::error::Error for PartialAdoption {}
 
-/// What a running adoption has skipped.
+/// The blocks that a running adoption has skipped.
 #[derive(Default)]
 pub(crate) struct SkippedBlocks(Mutex<SkipReasons>);
 
@@ -91,7 +91,7 @@ impl SkippedBlocks {
         reasons.count == 0 && reasons.fatal.is_none()
     }
 
-    /// Fails if anything was skipped, so that no caller takes a part of the store for all of it.
+    /// Fails if anything was skipped, so that no caller mistakes a partial adoption for a complete one.
     pub(crate) fn into_result(self, adopted: Adopted) -> io::Result<Adopted> {
         let reasons = self.0.into_inner();
         if let Some(error) = reasons.fatal {

@@ -12,7 +12,7 @@ use crate::rows::KeySet;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValuePage, scan};
 
-/// What a delete has done to the holds.
+/// The effect of a delete on the holds.
 #[derive(Default)]
 pub(crate) struct ReleaseOutcome {
     pub(crate) was_held: bool,
@@ -29,7 +29,7 @@ impl ListRules {
         related.into_iter().filter(is_found).min_by_key(|(found, _)| found != key)
     }
 
-    /// What a delete of `key` by `holder` leaves of the `holds` on `listed`, which has the same multihash.
+    /// The holds that remain on `listed` after `holder` deletes `key`, which has the same multihash.
     pub(crate) fn without(&self, listed: &Key, holds: &Holds, key: &Key, holder: Holder) -> Holds {
         let mut left = holds.clone();
         match holder {
@@ -50,7 +50,7 @@ impl BlockList {
         if self.rules.holds.is_some() {
             return Ok(());
         }
-        // The application's type can't decide this, since members gain a logic one at a time.
+        // The application's type can't decide this, since members are upgraded to a `StateLogic` one at a time.
         let has_earlier_state = self.count() > 0 && self.has_any(RowRange::Entries)?;
         self.rows.begin_change();
         self.rules_mut().holds = Some(HoldRules { has_earlier_state, has_adopted_multihashes: false });

@@ -7,7 +7,7 @@ use std::ops::Bound;
 
 use parking_lot::Mutex;
 
-/// The first row of each gap, with the row behind its end. Gaps neither overlap nor touch, and no present row is in one.
+/// The first row of each gap, with the row after its end. Gaps neither overlap nor touch, and no present row is in one.
 #[derive(Default)]
 pub(crate) struct RowGaps(Mutex<BTreeMap<Vec<u8>, Vec<u8>>>);
 
@@ -43,7 +43,7 @@ impl RowGaps {
     }
 }
 
-/// The lowest row that sorts behind `row`.
+/// The lowest row that sorts after `row`.
 pub(crate) fn behind(row: &[u8]) -> Vec<u8> {
     [row, &[0]].concat()
 }

@@ -105,7 +105,7 @@ impl From<JournalRecord> for Change {
 pub(super) const MARK: &[u8] = b"\xffjournal";
 const TAG: u8 = 0xe0;
 
-/// A step changes at most so many rows, and so copies about 2 MiB of pages.
+/// A step changes at most this many rows, and so copies about 2 MiB of pages.
 pub(super) const STEP_ROWS: usize = STEP_PARTS * PART_RECORDS;
 const STEP_PARTS: usize = 8;
 const PART_RECORDS: usize = 64;

@@ -5,7 +5,7 @@
 pub(crate) enum RowRange {
     /// The request records of `Deduplicated`, by number.
     Requests,
-    /// The bytes of held blocks. Only a flush writes them.
+    /// The bytes of pending blocks. Only a flush writes them.
     PendingWrites,
     /// One row without a key.
     Rules,
@@ -32,7 +32,7 @@ impl RowRange {
         }
     }
 
-    /// The first row behind the map. No prefix ends with `0xff`.
+    /// The first row after the range. No prefix ends with `0xff`.
     pub(crate) fn end(self) -> Vec<u8> {
         let mut end = self.row(&[]);
         end.last_mut().into_iter().for_each(|last| *last += 1);

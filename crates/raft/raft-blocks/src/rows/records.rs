@@ -12,7 +12,8 @@ use crate::rows::{ROW_BYTES, Rows, WriteBuffer};
 /// A key and its value.
 pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
 
-/// Sorted pairs. They are all that a map has from the requested key up to `last`, or up to its end.
+/// A page of sorted pairs. It has all pairs of the map from the requested key up to `last`, or up to the end of the
+/// map.
 pub(crate) struct KeyValuePage {
     pub(crate) pairs: Vec<KeyValue>,
     pub(crate) last: Option<Vec<u8>>,
@@ -92,13 +93,13 @@ impl Rows {
         })
     }
 
-    /// For a map that fits into memory.
+    /// All pairs of a map. Use it only for a map that fits into memory.
     pub(crate) fn all_pairs(&self, map: RowRange) -> io::Result<Vec<KeyValue>> {
         scan(Vec::new(), |first, limit| self.pairs(map, first, limit)).collect()
     }
 }
 
-/// What the table or one layer contributes to a page.
+/// The part of a page that comes from the table or from one layer.
 struct PageSource {
     rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     has_more: bool,
@@ -155,5 +156,5 @@ pub(crate) fn scan(
 
 const FIRST_PAGE_PAIRS: usize = 4;
 const PAGE_PAIRS_MAX: usize = 256;
-/// For the table, and for each layer.
+/// The maximum bytes that the table, and each layer, contribute to a page.
 const PAGE_BYTES: usize = 1 << 20;

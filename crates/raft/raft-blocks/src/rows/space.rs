@@ -23,7 +23,7 @@ impl UnsavedSize {
         self.rows.saturating_mul(PAGE_BYTES).min(space.page_bytes).saturating_add(self.cost_in_steps())
     }
 
-    /// The journal, and the rows in pages that are half empty.
+    /// The space that a save in steps takes: the journal, and the rows in pages that are half empty.
     const fn cost_in_steps(self) -> u64 {
         self.bytes.saturating_mul(3)
     }
@@ -47,14 +47,15 @@ impl SpaceGauge {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Makes one call of the file system.
+    /// Measures the free space, with one file system call.
     pub(crate) fn measure(&self, table: &dyn Table) {
         let measured = table.space();
         let mut space = self.space.lock();
         *space = measured.or(*space);
     }
 
-    /// As [`measure`](Self::measure). If the volume is short of space, it also has the table look for pages that removals have freed.
+    /// As [`measure`](Self::measure). If the volume is short of space, it also makes the table look for pages that
+    /// removals have freed.
     pub(crate) fn measure_thoroughly(&self, table: &dyn Table) {
         self.measure(table);
         let is_short = self.space.lock().is_some_and(|space| surplus(&space) < headroom(&space));
@@ -79,7 +80,8 @@ impl SpaceGauge {
         self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
 
-    /// Whether to save `batch` through a journal. One that can't be finished is never begun, since it would prevent a start.
+    /// Whether to save `batch` through a journal. A journal that can't be finished is never begun, since it would
+    /// prevent a start.
     pub(crate) fn needs_steps(&self, batch: UnsavedSize) -> bool {
         self.space.lock().is_some_and(|space| {
             let is_large = batch.rows > STEP_ROWS as u64 && space.page_bytes > 0;
@@ -98,7 +100,7 @@ fn headroom(space: &TableSpace) -> u64 {
     (space.volume_bytes / 8).clamp(HEADROOM_MIN, HEADROOM_MAX).min(space.volume_bytes / 2)
 }
 
-/// Twice what the shortest log takes.
+/// The minimum headroom: twice the space that the shortest log takes.
 const HEADROOM_MIN: u64 = 32 << 20;
 const HEADROOM_MAX: u64 = 1 << 30;
 const LAYER_COST_MIN: u64 = 2 << 20;

@@ -1,4 +1,4 @@
-//! The section of a snapshot with the application's entries: an optional pair for each, in ascending order, and then `None`.
+//! The section of a snapshot with the application's entries: each pair as `Some`, in ascending order, and then `None`.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,5 @@
-//! The section of a snapshot with the recorded holds: an optional key with its holds for each, in ascending order, and then `None`.
+//! The section of a snapshot with the recorded holds: each key with its holds as `Some`, in ascending order, and then
+//! `None`.
 
 use std::io::{self, Write};
 

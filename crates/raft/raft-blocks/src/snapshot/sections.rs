@@ -3,13 +3,13 @@
 //! | number | means | continues with |
 //! |---|---|---|
 //! | 32 | the group ignores codecs | nothing |
-//! | 33 | the recent deletes | the number of the first one, and so many fingerprints |
-//! | 34 | the held blocks, only in a local snapshot | so many puts |
+//! | 33 | the recent deletes | the number of the first one, and as many fingerprints as the count says |
+//! | 34 | the pending blocks, only in a local snapshot | as many puts as the count says |
 //! | 35 | the application's [entries](super::entries), after 36 | its pairs |
 //! | 36 | holds are recorded | the [`HoldRules`](crate::holds::HoldRules) |
 //! | 37 | the recorded [holds](super::holds), after all other sections | their keys and holds |
 //!
-//! A section is omitted if it has nothing to say.
+//! A section is omitted if it would be empty.
 
 use std::io::{self, Write};
 

@@ -33,7 +33,7 @@ pub(super) enum Content<C, S> {
 #[serde(bound(serialize = "C: Serialize, S: CidStore", deserialize = "C: Deserialize<'de>, S: CidStore"))]
 pub(super) struct Own<C, S> {
     pub(super) command: C,
-    /// Only puts.
+    /// The attached blocks, each as a put command.
     pub(super) blocks: Vec<CidCommand<S>>,
 }
 

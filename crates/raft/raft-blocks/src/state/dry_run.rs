@@ -17,7 +17,7 @@ use crate::rows::gaps::{RowGaps, behind};
 use crate::rows::records::KeyValuePage;
 use crate::state::transaction::ErasedBlocks;
 
-/// A state with changes that it doesn't get.
+/// A view of the state with tentative changes, which are never written to it.
 pub(super) struct DryRun<'a, S: CidStore> {
     state: &'a CidBlocks<S>,
     changes: Mutex<DryRunChanges>,
@@ -140,7 +140,7 @@ impl<S: CidStore> ErasedBlocks for DryRun<'_, S> {
     }
 }
 
-/// What a row takes beside its key and its value.
+/// The overhead of a row, besides its key and its value.
 const ROW_BYTES: usize = 8;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What an application sees of its state and its blocks.
+//! The application's view of its state and its blocks.
 //!
 //! A failed read of the table looks like an absent key. The member then stops, and discards whatever was computed from it.
 
@@ -159,7 +159,7 @@ impl AttachedBlock {
     }
 }
 
-/// The blocks of an application without the type of its store.
+/// Access to an application's blocks, with the type of its store erased.
 pub(super) trait ErasedBlocks: Sync {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
     fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage>;

@@ -13,7 +13,8 @@ use tokio::sync::oneshot;
 use crate::suite::factory::StoreFactory;
 use crate::suite::probe::{Block, CheckResult, Presence, StoreUnderTest, small};
 
-/// One task overlaps the calls of a store that awaits, and threads overlap those of a store that blocks.
+/// Overlaps calls in two ways: within one task, for a store that awaits, and from several threads, for a store that
+/// blocks.
 pub(super) async fn check(factory: &mut impl StoreFactory) -> CheckResult {
     let store = Arc::new(StoreUnderTest::create(factory).await?);
     let kept = [0, 1].map(small);

@@ -10,7 +10,7 @@ use cid::Cid;
 
 use crate::suite::factory::StoreFactory;
 
-/// The error is the observed behaviour.
+/// The result of a check. The error describes the observed behaviour.
 pub(super) type CheckResult<T = ()> = Result<T, String>;
 
 pub(super) type Block = (Cid, Bytes);

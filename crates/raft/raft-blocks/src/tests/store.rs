@@ -43,7 +43,7 @@ pub(super) struct Content {
     pub(super) unreadable: BTreeSet<Cid>,
     /// The blocks whose unreadable copy a put has replaced. Only the repair that a read has started does that.
     pub(super) repaired_in_place: BTreeSet<Cid>,
-    /// Whether the store has no label, and has changed places with another such store or was unmounted with a torn copy.
+    /// Whether the store has no label, and was swapped with another such store or was unmounted with a torn copy.
     pub(super) may_hide_torn_copies: bool,
     /// Whether a put replaces a present copy, for which it needs free space.
     pub(super) replaces_copies: bool,

@@ -1,4 +1,4 @@
-//! What a command or a restored snapshot does to a key.
+//! The effects of commands and restored snapshots on a key.
 
 use std::io;
 
@@ -46,7 +46,8 @@ impl<B: Backend> BlockTracker<B> {
         if !self.ownership.is_joining() {
             self.add_pending(listed.as_ref().unwrap_or(key), block)?;
         } else if listed.is_none() {
-            // This member has no vote yet. It stores nothing, so the deletes of the group's past find no file of its own.
+            // A joining member has no vote yet. It stores nothing, so that replaying the group's past deletes removes
+            // none of its files.
             self.add_missing(key)?;
         }
         Ok(is_new_hold)
@@ -87,7 +88,7 @@ impl<B: Backend> BlockTracker<B> {
         Ok(was_held)
     }
 
-    /// Whether a delete may have overtaken an adoption. One of release 0.6 has no mark, and is never void.
+    /// Whether a delete may have overtaken an adoption. An adoption from release 0.6 has no mark, and is never void.
     fn is_void(&mut self, key: &Key, mark: Option<u64>) -> bool {
         let Some(mark) = mark else { return false };
         if self.list.rules().recent_deletes.is_none() {
@@ -128,7 +129,7 @@ impl<B: Backend> BlockTracker<B> {
     fn unlist(&mut self, key: &Key) -> io::Result<bool> {
         self.list.remove(key)?;
         let was_missing = self.clear_missing(key)?;
-        // A held block may be about to replace a file that other CIDs share.
+        // A pending block may be about to replace a file that other CIDs share.
         if self.pending_writes.get(key).is_some() && !self.list.needs_multihash(key)? {
             self.pending_writes.remove(key);
         }
@@ -172,7 +173,7 @@ impl<B: Backend> BlockTracker<B> {
         self.list.rows.set(KeySet::Deleted, key, true).map(drop)
     }
 
-    /// The list is now that of the snapshot.
+    /// Records that the list now equals that of the snapshot.
     pub(crate) fn list_restored(&mut self, is_own_snapshot: bool) {
         self.install = RestorePhase::Storing;
         self.removals.request_scan();
@@ -183,7 +184,8 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Takes a put from a full snapshot, or from a log that a snapshot has replaced. The block must be verified.
     ///
-    /// A put counts as durable once a majority has it in the log, so no member may give such a copy up for a list.
+    /// A put counts as durable once a majority has it in the log, so no member may drop such a copy when it installs a
+    /// snapshot that has only the list.
     pub(crate) fn restore_block(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         match self.list.find_own(key)? {
             Some(listed) => self.add_pending(&listed, block),

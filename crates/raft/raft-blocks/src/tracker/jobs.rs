@@ -11,7 +11,7 @@ use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, JobSchedule, StoreJob};
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
 impl<B: Backend> BlockTracker<B> {
-    /// A task begins or ends to ask for jobs. Its end also ends the wait of all reads.
+    /// Records whether a background task is running to take jobs. When the task stops, all waiting reads are released.
     pub(crate) fn set_has_task(&mut self, has_task: bool) {
         self.schedule = has_task.then(JobSchedule::default);
         if !has_task {
@@ -41,7 +41,7 @@ impl<B: Backend> BlockTracker<B> {
         Some(job)
     }
 
-    /// A job that was `in_vain` is repeated after a pause.
+    /// Ends a job. A job that failed (`in_vain`) is retried after a pause.
     pub(crate) fn end_job(&mut self, job: StoreJob, in_vain: bool, now: Instant) {
         let Some(schedule) = &mut self.schedule else { return };
         let duration = schedule.running.remove(&job).map_or(Duration::ZERO, |began| now.duration_since(began));
@@ -49,7 +49,8 @@ impl<B: Backend> BlockTracker<B> {
             StoreJob::Retry => None,
             StoreJob::Store if in_vain => Some(BACKOFF_MIN),
             _ if in_vain => Some(schedule.backoff(job)),
-            // A store may sync each write. More puts then share it, and fewer of the log's syncs have to wait for the disk.
+            // A store may sync each write. With a pause, more puts share each sync, and fewer of the log's syncs have
+            // to wait for the disk.
             StoreJob::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
             // A list in memory is written whole, which must not keep the disk busy.
             StoreJob::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
@@ -84,7 +85,7 @@ impl<B: Backend> BlockTracker<B> {
         }
     }
 
-    /// Whether every missing block has had its turn.
+    /// Whether blocks are still missing although a repair has been attempted for each of them.
     fn has_unsupplied_blocks(&self) -> bool {
         let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == RestorePhase::Finished;
         is_idle && self.list.rows.count(KeySet::Missing) > 0
@@ -105,5 +106,5 @@ impl<B: Backend> BlockTracker<B> {
 
 const STORE_PAUSE_MAX: Duration = Duration::from_millis(20);
 
-/// So many deletes share a save, and each frees its space about this much later.
+/// The minimum pause between saves. It lets many deletes share a save, but each frees its space about this much later.
 const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);

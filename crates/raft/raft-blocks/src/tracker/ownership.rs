@@ -1,4 +1,4 @@
-//! Whether the store is the member's own.
+//! Decides whether the store is the member's own.
 //!
 //! A member writes a label into its store, and keeps that label in its [`OwnershipRecord`]. Each claim uses a new one, so a volume that
 //! returns after its mount point was refilled isn't recognised either. A store that keeps no label is recognised by its blocks.
@@ -15,7 +15,7 @@ use crate::tracker::state::pending_writes::PENDING_BYTES_MAX;
 use crate::tracker::state::{BlockTracker, StartupPhase};
 
 impl<B: Backend> BlockTracker<B> {
-    /// Ties the copies to a member with `record`, whose store has `label`.
+    /// Attaches the tracker to a member with `record`, whose store has `label`.
     pub(crate) fn attach(&mut self, member: &Attachment, record: OwnershipRecord, label: Option<&str>) {
         self.has_saved_lists = self.is_durable && !member.saves_blocks;
         // The log may grow to twice its setting.
@@ -34,7 +34,7 @@ impl<B: Backend> BlockTracker<B> {
         &self.ownership.record
     }
 
-    /// The member's directory now has `record`.
+    /// Records that `record` is now saved in the member's directory.
     pub(crate) fn recorded(&mut self, record: OwnershipRecord) {
         self.ownership.record = record;
     }
@@ -60,13 +60,14 @@ impl<B: Backend> BlockTracker<B> {
         self.ownership.record.label.clone().filter(|_| self.has_saved_lists && self.ownership.is_recognised())
     }
 
-    /// A store that should have no block says something only once the member knows all blocks that it lists.
+    /// Whether to identify the store by its blocks now. If the store isn't expected to have any block yet, that has to
+    /// wait until the member has caught up, and so knows all listed blocks.
     pub(super) fn is_identification_due(&self) -> bool {
         let without_file = self.list.rows.count(KeySet::Missing) + self.pending_writes.count();
         self.ownership.is_undecided() && (self.has_caught_up() || without_file < self.list.count())
     }
 
-    /// The store has lost its label, or has none of the blocks that it should have.
+    /// Records that the store was replaced: it has lost its label, or has none of the blocks that it should have.
     pub(crate) fn found_replaced(&mut self) {
         self.ownership.verdict = OwnershipVerdict::Unrecognised;
         self.stage = if self.has_caught_up() {
@@ -77,7 +78,7 @@ impl<B: Backend> BlockTracker<B> {
         self.begin_inquiry();
     }
 
-    /// The store and the record have the same label now.
+    /// Records a successful claim: the store and the record now have the same label.
     pub(crate) fn claimed(&mut self) {
         if self.ownership.is_unrecognised() {
             self.begin_inquiry();

@@ -1,4 +1,5 @@
-//! Held blocks: acknowledged, but not in the store yet. Reads find them here, and the log or the saved state keeps them durable.
+//! Pending blocks: acknowledged, but not in the store yet. Reads find them here, and the log or the saved state keeps
+//! them durable.
 
 use std::io;
 
@@ -13,7 +14,7 @@ pub(crate) struct StoreBatch<Block> {
 }
 
 impl<B: Backend> BlockTracker<B> {
-    /// Takes a verified block under its listed key.
+    /// Adds a verified block to the pending writes, under its listed key.
     pub(crate) fn add_pending(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         let bytes = B::bytes(&block).len() + ENTRY_BYTES;
         self.pending_writes.insert(key, B::with_key(block, key)?, bytes);
@@ -24,12 +25,12 @@ impl<B: Backend> BlockTracker<B> {
         self.pending_writes.get(key).cloned()
     }
 
-    /// Tells the blocks that are held now from later ones.
+    /// A mark that separates the blocks that are pending now from later ones.
     pub(crate) const fn pending_mark(&self) -> u64 {
         self.pending_writes.next_number
     }
 
-    /// The blocks from before `mark` that are still held.
+    /// The blocks from before `mark` that are still pending.
     pub(crate) fn pending_before(&self, mark: u64) -> Vec<B::Block> {
         self.pending_writes.before(mark).map(|(_, block)| block.clone()).collect()
     }
@@ -46,7 +47,8 @@ impl<B: Backend> BlockTracker<B> {
         is_long && self.may_store() && !self.pending_writes.is_refused()
     }
 
-    /// Fails if the member holds more than it may. Only a member whose full store doesn't stop puts gets there.
+    /// Fails if the pending blocks exceed their limit. That happens only on a member whose full store doesn't stop
+    /// puts.
     pub(crate) fn check_pending_limit(&self) -> io::Result<()> {
         if self.pending_writes.bytes <= self.pending_writes.bytes_max {
             return Ok(());
@@ -57,7 +59,9 @@ impl<B: Backend> BlockTracker<B> {
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
 
-    /// A volume may yet be mounted over an unrecognised store. Unless a peer stores the blocks too, that would hide them.
+    /// Whether pending blocks may be written to the store. A volume may yet be mounted over an unrecognised store,
+    /// which would hide the blocks. So they wait, unless a peer stores them too or they have reached half of their
+    /// limit.
     pub(super) fn may_store(&self) -> bool {
         let is_also_elsewhere = self.ownership.is_unrecognised() && self.ownership.has_recognised_peer;
         self.ownership.is_recognised()
@@ -80,7 +84,8 @@ impl<B: Backend> BlockTracker<B> {
         (self.may_store() && !batch.keys.is_empty()).then_some(batch)
     }
 
-    /// The store has taken a batch. Returns whether that ends a time in which it refused blocks.
+    /// Records that the store has accepted a batch. Returns whether that ends a period in which the store refused
+    /// blocks.
     pub(crate) fn stored(&mut self, batch: &StoreBatch<B::Block>) -> bool {
         let was_refused = self.pending_writes.is_refused();
         self.pending_writes.batch_blocks = PAGE_KEYS.min(2 * self.pending_writes.batch_blocks);
@@ -90,7 +95,7 @@ impl<B: Backend> BlockTracker<B> {
         was_refused && !self.pending_writes.is_refused()
     }
 
-    /// The store had no space for a batch. Returns whether that is news.
+    /// Records that the store had no space for a batch. Returns whether this is the first refusal of the period.
     pub(crate) fn refused(&mut self, batch: &StoreBatch<B::Block>, error: &io::Error) -> bool {
         let Some(key) = batch.keys.iter().find(|key| self.pending_writes.get(key).is_some()) else { return false };
         let is_news = !self.pending_writes.is_refused();
@@ -100,7 +105,7 @@ impl<B: Backend> BlockTracker<B> {
     }
 }
 
-/// About what a held block takes beside its bytes.
+/// The approximate memory overhead of a pending block, besides its bytes.
 const ENTRY_BYTES: usize = 400;
 
 const BACKLOG_BYTES_MAX: usize = 16 << 20;

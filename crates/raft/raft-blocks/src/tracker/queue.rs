@@ -11,12 +11,12 @@ use crate::key::Key;
 use crate::rows::{KeySet, Rows};
 
 /// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
-/// read it back, or doesn't answer.
+/// read it back, or doesn't respond.
 pub(crate) type RepairWaiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
 
 pub(super) struct RepairQueue {
     waiters: BTreeMap<Key, Vec<RepairWaiter>>,
-    /// The reads that the store doesn't answer.
+    /// The reads to which the store doesn't respond. They get a peer's copy directly.
     relays: BTreeMap<Key, Vec<RepairWaiter>>,
     found: BTreeSet<Key>,
     in_flight: BTreeSet<Key>,
@@ -89,7 +89,7 @@ impl RepairQueue {
         self.begin(keys.cloned().collect())
     }
 
-    /// Takes other keys.
+    /// Takes the next keys for which no read is waiting.
     pub(super) fn next(&mut self, rows: &Rows) -> io::Result<Vec<Key>> {
         loop {
             let mut keys = Vec::from_iter(core::iter::from_fn(|| self.found.pop_first()).take(REPAIR_KEYS_MAX));
@@ -132,7 +132,7 @@ impl RepairQueue {
         }
     }
 
-    /// Whether no key waits for its turn.
+    /// Whether no key is waiting to be repaired.
     pub(super) fn is_idle(&self) -> bool {
         self.waiters.is_empty() && self.found.is_empty() && matches!(self.pass, RepairPass::Idle) && !self.needs_pass
     }

@@ -1,4 +1,4 @@
-//! When a file is deleted.
+//! Decides when the file of a deleted block is removed from the store.
 //!
 //! A key that leaves the list enters the set [`KeySet::Deleted`], and stays there until its file is gone. A store may keep one file
 //! for several CIDs, so every condition is about the multihash.
@@ -27,13 +27,15 @@ impl<B: Backend> BlockTracker<B> {
         self.stage == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
     }
 
-    /// The member is about to save its state. The deletes of a save that didn't end well stay with this one.
+    /// Records that the member is about to save its state. The deletes of an earlier save that failed are carried over
+    /// to this one.
     pub(crate) fn begin_save(&mut self) -> StartedSave {
         self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
         StartedSave { ends_start: self.stage == StartupPhase::Saving, removal_events: self.removals.events }
     }
 
-    /// The next start begins from a state that is at least as new as that at [`begin_save`](Self::begin_save).
+    /// Records a successful save: the next start begins from a state that is at least as new as that at
+    /// [`begin_save`](Self::begin_save).
     pub(crate) fn saved(&mut self, save: &StartedSave) {
         self.removals.saved.append(core::mem::take(&mut self.removals.saving));
         self.removals.has_stale_rows &= save.removal_events != self.removals.events;
@@ -42,14 +44,15 @@ impl<B: Backend> BlockTracker<B> {
         }
     }
 
-    /// The save has failed for lack of space. The files are deleted all the same, since that may be the only way to make space,
-    /// and the log has their deletes.
+    /// Records that the save has failed for lack of space. The files are deleted all the same, since that may be the
+    /// only way to make space, and the log has their deletes.
     pub(crate) fn save_refused(&mut self) {
         self.removals.saved.append(core::mem::take(&mut self.removals.saving));
     }
 
-    /// Until the member has caught up, its log may have the adoption of a file that it has just replayed a delete of. A snapshot
-    /// that is being stored is newer than all that the member has applied before.
+    /// Whether files should be removed now. Removal waits until the member has caught up, because the rest of its log
+    /// may adopt a file whose delete it has just replayed. It needn't wait while a snapshot is being stored, since that
+    /// is newer than everything the member has applied.
     pub(crate) fn is_removal_due(&self) -> bool {
         let may_remove = match self.install {
             RestorePhase::Listing => false,
@@ -102,10 +105,11 @@ impl<B: Backend> BlockTracker<B> {
         Ok(keys)
     }
 
-    /// The store has deleted the files of `keys`.
+    /// Records that the store has deleted the files of `keys`.
     pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
         self.removals.events += 1;
-        // A block that was put again meanwhile is held, and may get a new file. A volume that isn't mounted still has its file.
+        // A block that was put again meanwhile is pending, and may get a new file. A volume that isn't mounted still
+        // has its file.
         for key in keys.iter().filter(|key| self.pending_writes.get(key).is_none() && self.ownership.is_recognised()) {
             let had_row = self.list.rows.set(KeySet::Deleted, key, false)?;
             self.removals.has_stale_rows |= had_row && self.has_saved_lists;
@@ -123,7 +127,8 @@ impl<B: Backend> BlockTracker<B> {
         Ok(!is_in_saved_state && !self.list.needs_multihash(key)?)
     }
 
-    /// Deleted keys that may have become unneeded. Any that hasn't returns after the delete or the view that stands in its way.
+    /// Deleted keys whose files may no longer be needed. A key whose file is still needed becomes a candidate again
+    /// after the delete, or the release of the view, that it waits for.
     fn next_candidates(&mut self) -> io::Result<Vec<Key>> {
         if self.removals.saved.has_overflowed {
             self.removals.saved = BoundedMultihashSet::default();

@@ -1,4 +1,4 @@
-//! Which blocks are missing, and which are lost.
+//! Tracks which blocks are missing, and which are lost.
 
 use std::io;
 
@@ -8,21 +8,24 @@ use crate::rows::{KeyPage, KeySet};
 use crate::tracker::queue::RepairWaiter;
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
-/// What a member can say about a block that it can't supply. A group's verdict is the least of its members'.
+/// How certain a member is that it lacks a block that it can't supply. The variants are ordered from least to most
+/// certain, and the group's verdict is the least certain one of any member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum AbsenceVerdict {
-    /// It may have a copy after all, or doesn't list the block.
+    /// The member may have a copy after all, or doesn't list the block.
     Unknown,
-    /// Its store has no copy, but isn't recognised.
+    /// The member's store has no copy, but isn't recognised as the member's own.
     Unconfirmed,
-    /// It lists the block, and has no copy.
+    /// The member lists the block, and has no copy.
     Confirmed,
 }
 
-/// The moment before a read of the store, which tells afterwards whether the result still holds.
+/// The tracker's state just before a read of the store. Comparing it afterwards shows whether the read's result is
+/// still valid.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ReadEpoch {
-    /// The number of restores, if the store was the only place of a copy.
+    /// The number of snapshot restores so far; `None` while the member is catching up, restoring or identifying its
+    /// store, since it may then have a copy elsewhere.
     settled: Option<u64>,
     removal_events: u64,
 }
@@ -45,7 +48,7 @@ impl<B: Backend> BlockTracker<B> {
         KeySet::Lost(self.inquiry)
     }
 
-    /// Queues the block for repair, if it is listed and not held.
+    /// Queues the block for repair, if it is listed and not pending.
     pub(crate) fn set_missing(&mut self, key: &Key) -> io::Result<()> {
         if self.list.has(key)? { self.add_missing(key) } else { Ok(()) }
     }
@@ -64,7 +67,7 @@ impl<B: Backend> BlockTracker<B> {
         self.list.rows.set(KeySet::Missing, key, false)
     }
 
-    /// The store has no intact copy of a block, or has failed to say.
+    /// Records that a read found no intact copy of a block, or failed with `error`.
     pub(crate) fn not_read(&mut self, key: &Key, error: Option<&io::Error>) -> io::Result<()> {
         if self.list.has(key)? && self.expects_file(key)? {
             self.queue.has_found_damage = true;
@@ -88,7 +91,7 @@ impl<B: Backend> BlockTracker<B> {
         Ok(page)
     }
 
-    /// The store was asked for the keys up to `next`.
+    /// Records that the store has been checked for the keys up to `next`.
     pub(crate) fn checked(&mut self, next: Option<Key>) {
         self.progress += 1;
         self.stage = match next {
@@ -104,7 +107,7 @@ impl<B: Backend> BlockTracker<B> {
         ReadEpoch { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
     }
 
-    /// What it means that a read after `mark` has found no intact copy, without an error.
+    /// The verdict for a read that began at `mark`, and found no intact copy without failing.
     pub(crate) fn absence(&self, key: &Key, mark: ReadEpoch) -> AbsenceVerdict {
         // A joining member hasn't stored the puts in its log.
         let is_settled =
@@ -118,7 +121,8 @@ impl<B: Backend> BlockTracker<B> {
         }
     }
 
-    /// A read after `mark` has found an intact copy. Returns false if its file may have been deleted since.
+    /// Records that a read which began at `mark` has found an intact copy. Returns false if its file may have been
+    /// deleted since.
     pub(crate) fn verified(&mut self, key: &Key, mark: ReadEpoch) -> io::Result<bool> {
         let is_current = mark.removal_events == self.removals.events && self.removals.events.is_multiple_of(2);
         if is_current {
@@ -127,18 +131,19 @@ impl<B: Backend> BlockTracker<B> {
         Ok(is_current)
     }
 
-    /// A power cut may tear a fetched copy. The next start notices that only if the saved state has the block as missing.
+    /// Whether fetched blocks may be stored yet. A power cut may tear a fetched copy. The next start notices that only
+    /// if the saved state has the block as missing.
     pub(crate) fn may_store_fetched(&self) -> bool {
         self.is_checked()
     }
 
-    /// A block has arrived that mustn't be stored yet. Returns the reads that wait for it.
+    /// Requeues a fetched block that must not be stored yet. Returns the reads that wait for it.
     pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<RepairWaiter> {
         self.queue.add(key);
         self.queue.take_waiters(key)
     }
 
-    /// The store has taken a fetched block, and can read it.
+    /// Records that the store has accepted a fetched block, and can read it.
     pub(crate) fn fetched(&mut self, key: &Key, block: &B::Block) -> io::Result<()> {
         self.has_refused_fetched = false;
         self.repaired += u64::from(self.is_missing(key)?);
@@ -146,7 +151,8 @@ impl<B: Backend> BlockTracker<B> {
         self.set_repaired(key)
     }
 
-    /// The store is full, or can't read the fetched block. It stays missing, but isn't lost. Returns the reads that wait for it.
+    /// Records that the store is full, or can't read the fetched block. The block stays missing, but isn't lost.
+    /// Returns the reads that wait for it.
     pub(crate) fn fetched_in_vain(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<RepairWaiter>> {
         let is_full = error.kind() == io::ErrorKind::StorageFull;
         if is_full {
@@ -158,7 +164,7 @@ impl<B: Backend> BlockTracker<B> {
         Ok(self.queue.take_waiters(key))
     }
 
-    /// The next flush makes the copy durable.
+    /// Marks the block as repaired. The next flush makes the copy durable.
     fn set_repaired(&mut self, key: &Key) -> io::Result<()> {
         if self.clear_missing(key)? {
             self.unflushed.repairs += 1;
@@ -182,7 +188,7 @@ impl<B: Backend> BlockTracker<B> {
         self.inquiry += 1;
     }
 
-    /// Takes the least of what all members have said about a block during `inquiry`.
+    /// Records the group's verdict on a block: the least certain verdict that any member gave during `inquiry`.
     pub(crate) fn conclude(&mut self, key: &Key, absence: AbsenceVerdict, inquiry: u64) -> io::Result<()> {
         if absence != AbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
             self.progress += u64::from(absence == AbsenceVerdict::Confirmed && !self.is_lost(key)?);
@@ -203,7 +209,8 @@ impl<B: Backend> BlockTracker<B> {
         }
     }
 
-    /// As [`await_repair`](Self::await_repair), for a read that the store doesn't answer. It gets a peer's copy directly.
+    /// As [`await_repair`](Self::await_repair), for a read to which the store doesn't respond. It gets a peer's copy
+    /// directly.
     pub(crate) fn await_relay(&mut self, key: &Key, waiter: RepairWaiter) {
         if self.schedule.is_some() {
             self.queue.wait_for_relay(key, waiter);

@@ -1,8 +1,8 @@
-//! What a flush covers, and what a saved state must contain.
+//! Decides what a flush covers, and what a saved state must contain.
 //!
-//! The log is compacted up to a saved state. So each block that the state lists must be flushed in the store, be held in that
-//! state, or be recorded there as missing. The order is always: seal the state, store its held blocks, note which of them are
-//! still held, flush the store, and only then write the state.
+//! The log is compacted up to a saved state. So each block that the state lists must be flushed in the store, be
+//! pending in that state, or be recorded there as missing. The order is always: seal the state, store its pending
+//! blocks, note which of them are still pending, flush the store, and only then write the state.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -25,7 +25,8 @@ impl<B: Backend> BlockTracker<B> {
     pub(super) fn load_pending(&mut self) -> io::Result<()> {
         for (key, bytes) in self.list.rows.all_pairs(RowRange::PendingWrites)? {
             let key = Key::new(&key);
-            // After damage, the block is one that the store lacks, which the check after the start finds.
+            // If the saved bytes are damaged, skip the block. The check after the start then finds it missing from the
+            // store.
             if let Ok(block) = block_of::<B>(&key, bytes.into()) {
                 self.add_pending(&key, block)?;
             }
@@ -69,7 +70,8 @@ impl<B: Backend> BlockTracker<B> {
         backpressure(self.list.rows.sealed_layers(), commands)
     }
 
-    /// The held blocks from before this mark should reach the store before the next flush, or the table has to take them.
+    /// The pending blocks from before this mark should reach the store before the next flush, or the table has to take
+    /// them.
     pub(crate) const fn sealed_mark(&self) -> u64 {
         self.unflushed.sealed_mark
     }
@@ -94,7 +96,7 @@ impl<B: Backend> BlockTracker<B> {
         StartedFlush { repairs: self.unflushed.repairs, rows }
     }
 
-    /// The store is flushed, and the table has the rows.
+    /// Records that the store is flushed, and that the table has the rows.
     pub(crate) fn flushed(&mut self, flush: &StartedFlush) {
         self.unflushed.repairs -= flush.repairs;
         if let Some(rows) = &flush.rows {
@@ -114,7 +116,7 @@ pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
 const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
 const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 
-/// Further commands wait for the table.
+/// With this many sealed layers, further commands wait for the table.
 const SEALED_LAYERS_MAX: usize = 5;
-/// For each command.
+/// The initial backpressure delay for each command.
 const FIRST_PAUSE: Duration = Duration::from_micros(50);

@@ -1,4 +1,4 @@
-//! The data of the state machine. Only the modules beside this one change it.
+//! The data of the block tracker. Only the tracker's modules change it.
 
 pub(super) mod ownership;
 pub(super) mod pending_writes;
@@ -32,7 +32,8 @@ pub(crate) struct BlockTracker<B: Backend> {
     pub(super) queue: RepairQueue,
     /// `None` while no task runs.
     pub(super) schedule: Option<JobSchedule>,
-    /// The number of the present inquiry into lost blocks.
+    /// The number of the current inquiry: a round of asking all members for the missing blocks, to find out which are
+    /// lost.
     pub(super) inquiry: u64,
     /// The number of restores so far.
     pub(super) restores: u64,
@@ -45,26 +46,28 @@ pub(crate) struct BlockTracker<B: Backend> {
     pub(super) repaired: u64,
 }
 
-/// How far the member is after its start.
+/// The member's progress after a start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StartupPhase {
-    /// It applies the entries that were committed before the start. Only a list that was loaded needs the check.
+    /// The member applies the entries that were committed before the start. Only a list that was loaded needs the
+    /// check.
     Replaying {
         needs_check: bool,
     },
-    /// It looks for each listed block in the store.
+    /// The member looks for each listed block in the store.
     Checking {
         after: Option<Key>,
     },
-    /// It saves which blocks are missing: a power cut may tear a fetched copy, which the next check wouldn't notice.
+    /// The member saves which blocks are missing: a power cut may tear a fetched copy, which the next check wouldn't
+    /// notice.
     Saving,
     Ready,
 }
 
-/// How far the restore of a snapshot is.
+/// The progress of restoring a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RestorePhase {
-    /// The list is partly the old one.
+    /// The list is being replaced, and is still partly the old one.
     Listing,
     /// The blocks of the snapshot or of the old log are being stored.
     Storing,
@@ -79,7 +82,7 @@ pub(super) struct StoreError {
     pub(super) is_unrepairable: bool,
 }
 
-/// The writes since the last flush began, and what the table knows about held blocks.
+/// The writes since the last flush began, and which pending blocks the table has.
 #[derive(Default)]
 pub(super) struct UnflushedWrites {
     pub(super) bytes: usize,
@@ -88,6 +91,6 @@ pub(super) struct UnflushedWrites {
     pub(super) repairs: u64,
     /// The `pending_mark` of the newest sealed state.
     pub(super) sealed_mark: u64,
-    /// The held blocks that the table has, or gets from the running flush.
+    /// The pending blocks that the table has, or gets from the running flush.
     pub(super) in_table: BTreeSet<Key>,
 }

@@ -1,7 +1,7 @@
 //! How far this member and a majority of the voters are behind in applying.
 //!
-//! A voter counts as behind only while it says so. One that is down therefore holds up nobody.
-//! Otherwise the loss of a fast member would stop all writes until a slow one had caught up.
+//! A voter counts as behind only while it reports a backlog. A voter that is down therefore delays no writes. Otherwise
+//! the loss of a fast member would stop all writes until a slow one had caught up.
 
 use core::cmp::Reverse;
 use core::time::Duration;
@@ -20,19 +20,19 @@ pub(crate) struct Backlog {
     unapplied: VecDeque<(LogIndex, Instant)>,
     own: Duration,
     own_cost: ApplyCost,
-    /// The seconds that this member needs for what the majority has applied since this member was last idle, less the
-    /// time that has passed since then.
+    /// The seconds that this member needs to apply the commands that the majority has applied since this member was
+    /// last idle, minus the time that has passed since then.
     lag_seconds: f64,
     sampled: Option<Instant>,
     applied: LogIndex,
     members: usize,
     voters: usize,
-    /// The last report of each other voter, with its arrival.
+    /// The last report of each other voter, with its arrival time.
     reports: BTreeMap<NodeId, (BacklogReport, Instant)>,
     majority: MajorityBacklog,
 }
 
-/// What a busy voter tells the other members.
+/// The backlog report that a busy voter sends to the other members.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct BacklogReport {
     pub(crate) applied: LogIndex,
@@ -99,7 +99,8 @@ impl Backlog {
 
     /// Takes the report of a voter.
     pub(crate) fn take_report(&mut self, from: NodeId, mut report: BacklogReport, now: Instant) {
-        // No batch could be answered at a higher cost, which might overflow.
+        // Limit the cost, which might otherwise overflow. At a higher cost, no batch would get a response in time
+        // anyway.
         report.cost.fixed = report.cost.fixed.min(self.request_timeout);
         self.reports.insert(from, (report, now));
         self.update_majority(now);
@@ -109,8 +110,9 @@ impl Backlog {
         self.own
     }
 
-    /// The time that this member needs for its backlog. If it is slower than the majority, that is more than its age:
-    /// by the whole factor under a steady load, and by less after a burst that the majority has finished.
+    /// The time that this member needs to apply its backlog. If the member is slower than the majority, that exceeds
+    /// the backlog's age: by the full `slowness` factor under a steady load, and by less after a burst that the
+    /// majority has finished.
     pub(crate) fn own_work(&self) -> Duration {
         let age = self.own.as_secs_f64();
         let slowness = self.slowness();
@@ -148,8 +150,8 @@ impl Backlog {
         self.majority.cost
     }
 
-    /// Costs stay until the next report, to size the first batches after a pause. Every majority has a running member,
-    /// which renews them.
+    /// Recomputes the majority's values. Reported costs don't expire, so that they can size the first batches after a
+    /// pause. Every majority has a running member, which renews them.
     fn update_majority(&mut self, now: Instant) {
         let lifetime = REPORT_INTERVALS * sample_interval(self.request_timeout);
         let costs = || self.reports.values().map(|(report, _)| report.cost).chain([self.own_cost]);
@@ -178,13 +180,15 @@ impl Backlog {
     }
 }
 
-/// A sixteenth of the window, which is about as much of it as the wait for a report wastes.
+/// The time between two backlog samples: a sixteenth of the window. Waiting for a report wastes about that share of the
+/// window.
 pub(crate) fn sample_interval(request_timeout: Duration) -> Duration {
     (request_timeout / 32).max(Duration::from_millis(10))
 }
 
-/// A report counts for so many intervals, so that the next two may be lost.
+/// A report is valid for this many sample intervals, so that the next two reports may be lost.
 const REPORT_INTERVALS: u32 = 4;
 
-/// Further samples are merged, which overstates a backlog of more than 32 request timeouts.
+/// The maximum number of backlog samples. Further samples are merged, which overstates a backlog of more than 32
+/// request timeouts.
 const SAMPLES_MAX: usize = 1_024;

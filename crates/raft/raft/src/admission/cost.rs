@@ -1,4 +1,4 @@
-//! Measures what this member's state machine needs for a command, and how many of the commands are its own.
+//! Measures how long this member's state machine takes for a command, and how many of the commands this member sent.
 
 use core::time::Duration;
 
@@ -6,19 +6,19 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-/// One call of the state machine.
+/// The measurement of one apply call of the state machine.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ApplySample {
     pub(crate) time: Duration,
     pub(crate) commands: usize,
-    /// Those of the commands that this member sent.
+    /// How many of the commands this member sent.
     pub(crate) own_commands: usize,
     pub(crate) last: LogIndex,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ApplyCost {
-    /// The time of an apply, whatever its size.
+    /// The fixed time of an apply call, independent of its size.
     pub(crate) fixed: Duration,
     /// The mean time of a command, including its part of the fixed cost.
     pub(crate) per_command: Duration,
@@ -30,7 +30,7 @@ pub(crate) struct ApplyCostEstimator {
     memory: Duration,
     updated: Option<Instant>,
     sums: RegressionSums,
-    /// In seconds. `None` until applies have differed in size.
+    /// The fixed cost in seconds. `None` until applies have differed in size.
     fixed: Option<f64>,
     was_surprised: bool,
 }
@@ -75,7 +75,7 @@ impl ApplyCostEstimator {
         self.updated = Some(now);
     }
 
-    /// `None` before the first command.
+    /// The estimated cost, or `None` before the first command.
     pub(crate) fn cost(&self) -> Option<ApplyCost> {
         let per_command = Duration::try_from_secs_f64(self.sums.seconds / self.sums.commands).ok()?;
         Some(ApplyCost { fixed: Duration::try_from_secs_f64(self.fixed.unwrap_or(0.0)).ok()?, per_command })
@@ -102,7 +102,8 @@ impl ApplyCostEstimator {
         (1.0 - self.own_share(1.0, per_command, now)).max(0.0)
     }
 
-    /// One slow apply may have waited for a read. Only the second in a row counts in full.
+    /// Caps an unexpectedly long apply time, since the apply may have waited for a read. Only the second slow apply in
+    /// a row counts in full.
     fn without_outlier(&mut self, commands: f64, seconds: f64) -> f64 {
         if self.updated.is_none() {
             return seconds;
@@ -112,7 +113,7 @@ impl ApplyCostEstimator {
         if was_surprised { seconds } else { seconds.min(plausible) }
     }
 
-    /// What remains of the weight that the sums had at their last update.
+    /// The factor by which the sums have decayed since their last update.
     fn weight(&self, now: Instant) -> f64 {
         let age = self.updated.map_or(Duration::ZERO, |updated| now.saturating_duration_since(updated));
         (-age.as_secs_f64() / self.memory.as_secs_f64()).exp()
@@ -135,8 +136,8 @@ impl RegressionSums {
 /// in a group of up to eight are more work than that, so its share grows within one round trip.
 const IDLE_WORK: f64 = 1.0 / 32.0;
 
-/// The least standard deviation of the sizes, as a share of their mean. Noise in the times then reaches the fixed cost
-/// with at most eight times its size.
+/// The minimum standard deviation of the batch sizes, as a share of their mean, for estimating the fixed cost. Noise in
+/// the times is then amplified at most eight times in that estimate.
 const SPREAD_MIN: f64 = 1.0 / 8.0;
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Limits the commands of each kind that are under way, so that a costly kind isn't admitted at the price of a cheap one.
+//! Limits the commands of each kind that are in flight, so that a costly kind isn't admitted at the price of a cheap
+//! one.
 //!
 //! An application takes many commands in one call, so the time of a single command is unknown. But if the state machine has
 //! recently worked for S seconds and applied N commands of one kind for this member, then S / N is an upper bound for their cost.
@@ -17,15 +18,15 @@ pub(crate) type CommandKind = u64;
 #[derive(Debug, Default)]
 pub(crate) struct KindCounts(BTreeMap<CommandKind, usize>);
 
-/// What recent applies prove about the cost of each kind.
+/// Upper bounds for the cost of each command kind, derived from recent applies.
 #[derive(Debug)]
 pub(crate) struct KindCosts {
     /// Also the time constant with which measurements lose their weight.
     request_timeout: Duration,
     updated: Option<Instant>,
-    /// The time of all members' commands.
+    /// The recent apply time of all members' commands.
     seconds: f64,
-    /// This member's commands.
+    /// The number of recently applied commands that this member sent, by kind.
     applied: BTreeMap<CommandKind, f64>,
 }
 
@@ -48,7 +49,8 @@ impl KindCosts {
     pub(crate) fn worked(&mut self, time: Duration, now: Instant) {
         let age = self.updated.replace(now).map_or(Duration::ZERO, |updated| now.saturating_duration_since(updated));
         let weight = (-age.div_duration_f64(self.request_timeout)).exp();
-        // A longer call may have waited for a read, and no command of that cost is sent beside another anyway.
+        // Cap the time: a longer call may have waited for a read, and a command of that cost is only ever sent alone
+        // anyway.
         self.seconds = self.seconds * weight + time.min(self.request_timeout).as_secs_f64();
         self.applied.retain(|_, commands| {
             *commands *= weight;
@@ -80,10 +82,11 @@ impl KindCosts {
     }
 }
 
-/// The commands of one kind may take this share of the time that a call has left. The rest is for its trip.
+/// The commands of one kind may take this share of the time that a call has left. The rest is for the call's transit.
 const WORK_MAX: f64 = 0.75;
 
-/// So much work, as a share of the request timeout, includes a batch of every member that writes.
+/// The history counts as complete after this much work, as a share of the request timeout, since it then includes a
+/// batch of every member that writes.
 const FULL_HISTORY: f64 = 0.5;
 
 /// A kind counts as unmeasured once its commands weigh less than this.

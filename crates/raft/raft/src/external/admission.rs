@@ -17,7 +17,8 @@ impl<A: App> RunningMember<A> {
         self.check_stores(&own).map(|()| !own.is_recognised && !self.has_recognised_peer())
     }
 
-    /// Right after a start, no member knows yet whether the blocks that its store lacks are anywhere else.
+    /// Waits until a block store is recognised. Right after a start, no member knows yet whether the blocks that its
+    /// store lacks exist anywhere else.
     pub(crate) async fn until_a_store_is_recognised(&self, deadline: Instant) -> Result<(), Error> {
         while self.admit_blocks()? {
             if Instant::now() >= deadline {

@@ -1,4 +1,5 @@
-//! What a store learns about its member at the start, and the file `store-record`, in which it keeps a record of its own.
+//! The information that a block store gets about its member at the start, and the file `store-record`, in which the
+//! store keeps its own record.
 
 use core::fmt;
 use core::time::Duration;
@@ -23,8 +24,8 @@ pub struct Attachment {
     pub is_initial_member: bool,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
-    /// What the store has last [saved](StoreRecord::save). It is empty in a new directory, and `None` in one of blockraft 0.6
-    /// or earlier.
+    /// The record that the store last [saved](StoreRecord::save). It is empty in a new directory, and `None` in one of
+    /// blockraft 0.6 or earlier.
     pub saved_record: Option<Vec<u8>>,
     /// Where the store keeps its record.
     pub record: StoreRecord,
@@ -58,7 +59,7 @@ impl StoreRecord {
         Self(Arc::downgrade(files))
     }
 
-    /// Replaces the record atomically and durably. Blocks.
+    /// Replaces the record atomically and durably. This call blocks.
     ///
     /// # Errors
     /// The write failed, or the member has stopped.
@@ -74,7 +75,8 @@ impl fmt::Debug for StoreRecord {
     }
 }
 
-/// Writes the empty record. This must precede the recording of the group, since a group without a record is a released one.
+/// Writes the empty record. This must precede the recording of the group, since a group without a record counts as one
+/// from an older release.
 pub(crate) fn mark_new(files: &dyn FileStore) -> io::Result<()> {
     write(files, &[])
 }

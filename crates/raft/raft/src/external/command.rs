@@ -1,4 +1,4 @@
-//! What a member and a store say to each other about commands.
+//! The command types that a member passes to its block store.
 
 use core::any::Any;
 
@@ -13,7 +13,8 @@ pub type OriginalCommand = Box<dyn Any + Send>;
 pub struct EncodedCommand {
     /// The encoding, which shares the memory of its log entry.
     pub bytes: Bytes,
-    /// The result of [`ExternalCommands::original`](crate::ExternalCommands::original), if this member took the command.
+    /// The result of [`ExternalCommands::original`](crate::ExternalCommands::original), if this member proposed the
+    /// command.
     pub original: Option<OriginalCommand>,
 }
 

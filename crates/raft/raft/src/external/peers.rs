@@ -33,14 +33,15 @@ pub struct Peers {
     peer_locks: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-/// The open request to each peer, with its token.
+/// The pending request to each peer, with its token.
 #[derive(Default)]
 pub(crate) struct PendingResponses(Mutex<BTreeMap<NodeId, (u64, ResponseSender)>>);
 
 type ResponseSender = mpsc::Sender<Option<Bytes>>;
 
 impl PendingResponses {
-    /// `body` is `None` while the peer is still sending it. The request is repeated if this drops the response.
+    /// Delivers a peer's response. `body` is `None` while the peer is still sending it. The request is repeated if this
+    /// drops the response.
     pub(crate) fn deliver(&self, from: NodeId, token: u64, body: Option<Bytes>) {
         if let Some((_, sender)) = self.0.lock().get(&from).filter(|(open, _)| *open == token) {
             drop(sender.try_send(body));
@@ -73,7 +74,8 @@ impl Peers {
         self.group.others()
     }
 
-    /// Makes the applied state the one from which the next start begins. Returns false if the application has put that off.
+    /// Makes the applied state the one from which the next start begins. Returns false if the application has deferred
+    /// the sync.
     ///
     /// # Errors
     /// The snapshot or the sync failed.
@@ -82,7 +84,7 @@ impl Peers {
         with_files(&self.files, move |_| group.save_state()).await
     }
 
-    /// Tells waiting readers that the store's report has changed, and the peers too if that `is_urgent`.
+    /// Notifies waiting readers that the store's report has changed. If `is_urgent`, also notifies the peers.
     pub fn announce(&self, is_urgent: bool) {
         self.group.announce(is_urgent);
     }
@@ -151,7 +153,7 @@ pub(crate) trait ErasedMember: Send + Sync {
     fn has_recognised_peer(&self) -> bool;
     fn caught_up(&self) -> BoxFuture<'_, ()>;
     fn announce(&self, is_urgent: bool);
-    /// Blocks.
+    /// Saves the applied state. This call blocks.
     fn save_state(&self) -> io::Result<bool>;
 }
 
@@ -161,7 +163,7 @@ impl fmt::Debug for Peers {
     }
 }
 
-/// Notices of a transfer that may wait in front of the response.
+/// The maximum number of transfer progress notices that may be queued ahead of the response.
 const NOTICES_MAX: usize = 8;
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);

@@ -1,4 +1,4 @@
-//! What a store says about itself, to its member and through it to the peers.
+//! The status that a block store reports to its member, and through the member to its peers.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct BlockHealth {
     /// The blocks that the member has yet to verify, fetch or flush, or can't store; `None` until it has checked its store after a start.
     pub missing: Option<u64>,
-    /// Those of the missing blocks that no member has.
+    /// How many of the missing blocks no member has.
     pub lost: u64,
     /// Whether the store has refused a block for lack of space, or the volume of the block list is nearly full.
     pub is_full: bool,
@@ -22,11 +22,12 @@ impl BlockHealth {
     }
 }
 
-/// The condition of an [`ExternalStore`](crate::ExternalStore). The default says nothing good about it.
+/// The condition of an [`ExternalStore`](crate::ExternalStore). The default is pessimistic: neither complete nor
+/// recognised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoreReport {
-    /// What the store lacks.
+    /// The missing and lost blocks, and whether the store is full.
     pub health: BlockHealth,
     /// Changes whenever the member gets closer to being complete.
     pub progress: u64,
@@ -36,14 +37,14 @@ pub struct StoreReport {
     pub unconfirmed_losses: u64,
     /// The store's last error, while it keeps the member from being complete.
     pub error: Option<String>,
-    /// The listed blocks. Peers aren't told.
+    /// The number of listed blocks. It isn't sent to peers.
     pub blocks: u64,
-    /// The missing blocks that were fetched since the start. Peers aren't told.
+    /// The missing blocks that were fetched since the start. This number isn't sent to peers.
     pub repaired: u64,
 }
 
 impl StoreReport {
-    /// A peer has no `condition` while its message is under way.
+    /// Builds a peer's report. `condition` is `None` until the peer's message with it has arrived.
     pub(crate) fn of_peer(health: BlockHealth, progress: u64, condition: Option<StoreCondition>) -> Self {
         let usual = StoreCondition { is_recognised: true, unconfirmed_losses: 0, error: None };
         let StoreCondition { is_recognised, unconfirmed_losses, error } = condition.unwrap_or(usual);

@@ -27,7 +27,8 @@ impl PeerResponder {
         Self { store, transport, wanted: BTreeMap::new() }
     }
 
-    /// The work for a request, unless a response to `peer` is under way. That work then serves this request too.
+    /// Returns the future that serves a request, or `None` if a response to `peer` is in progress. That response's
+    /// future then serves this request too.
     pub(crate) fn take(
         &mut self,
         peer: NodeId,
@@ -51,7 +52,7 @@ impl PeerResponder {
                     None => Bytes::new(),
                 };
                 let notice = Message::Repairing { token };
-                // The peer waits for as long as it hears of the transfer, however slow the link is.
+                // The peer keeps waiting as long as it gets notices of the transfer, however slow the link is.
                 let unwanted = async {
                     while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
                         && wanted.borrow_and_update().0 == token

@@ -47,7 +47,8 @@ pub(crate) fn salvage<A: App>(
     failure.map_or(Ok(()), Err)
 }
 
-/// Skips what this program can't decode, since such an entry may never have been committed.
+/// Decodes the commands of `entry`. Skips those that this program can't decode, since such an entry may never have been
+/// committed.
 fn commands<A: App>(entry: &Entry) -> Vec<A::Command> {
     let decoded = (entry.head.kind == EntryKind::Command).then(|| batch::decode(&entry.body).ok()).flatten();
     decoded.into_iter().flat_map(|(_, encoded)| encoded).filter_map(|bytes| decode(bytes.ok()?).ok()).collect()

@@ -17,7 +17,7 @@ use crate::snapshot::Snapshot;
 /// A future that a member awaits.
 pub type StoreFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// A block store, as its member drives it. The methods are listed in the order of a member's life.
+/// A block store, as its member drives it. The methods are listed in the order of a member's lifecycle.
 ///
 /// Handles of a stopped member keep this value, so it must not keep the store open. Only the methods that say so may block.
 pub trait ExternalStore: Send + Sync + 'static {
@@ -62,14 +62,15 @@ pub trait ExternalStore: Send + Sync + 'static {
     /// The store or the member's directory failed.
     fn accept(&self) -> io::Result<()>;
 
-    /// Says that the member is stopping. From now on, it gives up a call of the store that outlasts the request timeout.
+    /// Notifies the store that the member is stopping. From now on, the member abandons a store call that outlasts the
+    /// request timeout.
     fn stop(&self);
 
     /// The last work before a clean shutdown. The member drops it after the request timeout.
     fn finish(&self, peers: Arc<Peers>) -> StoreFuture<()>;
 }
 
-/// What a member needs to know about the commands `C` of an [`ExternalStore`].
+/// Tells a member how to handle the commands `C` of an [`ExternalStore`].
 pub trait ExternalCommands<C>: ExternalStore {
     /// Whether `command` adds a block. It is then refused while a voter's store is full or may be unmounted.
     fn adds_blocks(&self, command: &C) -> bool;
@@ -96,7 +97,7 @@ pub trait ExternalCommands<C>: ExternalStore {
     /// The store failed. The member stops.
     fn finish_salvage(&self) -> io::Result<()>;
 
-    /// A copy of a valid `command` for [`decode`](Self::decode). The member doesn't decode such a command on trial.
+    /// A copy of a valid `command` for [`decode`](Self::decode). The member doesn't test-decode such a command.
     fn original(&self, _command: &C) -> Option<OriginalCommand> {
         None
     }

@@ -106,7 +106,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
             }
             inner.write_to(out)
         });
-        // That list has a request table.
+        // The wrapper keeps this flag, because a block list on disk has a request table.
         snapshot.is_of_block_list = is_of_block_list;
         snapshot
     }
@@ -125,7 +125,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         })
     }
 
-    /// Passes new requests on together. A request whose outcome may depend on them waits until they are applied.
+    /// Passes new requests to the application in one batch. A request whose outcome may depend on them waits until they
+    /// are applied.
     fn apply_batch(
         &mut self,
         requests: &mut dyn Iterator<Item = (LogIndex, Self::Command)>,
@@ -217,7 +218,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
 
 /// The stored position names the keys that the request table must have, so a start detects lost records.
 impl<A: App> Database for Deduplicated<A> {
-    /// Also loads the request table.
+    /// Returns the stored position, and also loads the request table.
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut rows = table(&mut self.app)?.load()?;
         let stored = database(&mut self.app)?.position()?;
@@ -301,5 +302,5 @@ const MAGIC: &[u8; 16] = b"\x0c\0\0\0\xffblkraft-ids";
 
 /// The format of release 0.7.0, which is written until the first request of protocol 2.
 const UNTIMED: u8 = 1;
-/// Each record is followed by a log index.
+/// The format in which each record is followed by a log index.
 const TIMED: u8 = 2;

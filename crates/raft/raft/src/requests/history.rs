@@ -168,7 +168,8 @@ impl Record {
 // These limits are part of the log's format: members with different values would diverge.
 const RECORDS_MIN: usize = 100_000;
 const RECORDS_MAX: usize = 3_000_000;
-/// For each new record. So the history shrinks after a burst, and no commit has many more deletes than requests.
+/// The maximum number of evictions for each new record. So the history shrinks after a burst, and no commit has many
+/// more deletes than requests.
 const EVICTIONS_MAX: usize = 4;
 const REPLY_BYTES_MAX: usize = 1 << 20;
 const ALL_REPLIES_BYTES_MAX: usize = 32 << 20;

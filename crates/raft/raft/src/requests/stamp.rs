@@ -1,4 +1,4 @@
-//! The place of a request in the log, from which members agree on the age of its id.
+//! A request's stamp: its position in the log, from which all members derive the same age for its id.
 //!
 //! A request takes its stamp while the member decodes it, and then carries it. So the stamp passes through any wrapper of
 //! `Deduplicated`, however that groups its commands, and on whichever thread it applies them.
@@ -7,7 +7,7 @@ use core::cell::Cell;
 
 use blockraft_types::LogIndex;
 
-/// What the log entry of a request says about time.
+/// The log index and retention horizon of the entry that contains a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) index: LogIndex,

@@ -1,7 +1,7 @@
 //! The command types of the other members, which the file `member-types` keeps for members that are down.
 //!
-//! A member that hasn't told its type is presumed to run the program that ran on this storage before, or any of those that the
-//! group had when this member joined it. There is no file while all members have this program's type.
+//! A member that hasn't reported its type is presumed to run the program that ran on this storage before, or any of
+//! those that the group had when this member joined it. There is no file while all members have this program's type.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
@@ -17,9 +17,9 @@ use crate::schema::shape::Shape;
 #[derive(Default)]
 pub(crate) struct MemberTypes {
     table: Mutex<MemberTypesTable>,
-    /// False until the member has a group.
+    /// Whether every member can decode all commands of this program. False until the member has a group.
     accepts_all: AtomicBool,
-    /// Notified when a member has told its type.
+    /// Notified when a member has reported its type.
     pub(crate) told: Notify,
 }
 
@@ -31,7 +31,7 @@ struct MemberTypesTable {
     sources: BTreeMap<NodeId, Peer>,
 }
 
-/// A stored format.
+/// The stored format of the file `member-types`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberTypesRecord {
     /// The types that a member without an entry in `known` may have, instead of this program's.
@@ -60,7 +60,7 @@ impl MemberTypes {
         }
     }
 
-    /// Presumes the type of `member`, through which this member joins its group, for the others too.
+    /// Presumes that the other members have the same type as `member`, through which this member joins its group.
     pub(crate) fn presume_as(&self, member: NodeId) {
         let shape = self.table.lock().record.known.get(&member).cloned();
         self.presume(shape);
@@ -106,7 +106,8 @@ impl MemberTypes {
         self.change(|table| table.record.presumed.clear());
     }
 
-    /// What `member` lacks of `command`. For `None`, what any member might lack, also one that this member doesn't know yet.
+    /// The part of `command` that `member` can't decode. For `None`, the part that any member might not decode,
+    /// including a member that this one doesn't know yet.
     pub(crate) fn lacking(&self, member: Option<NodeId>, command: &[u8]) -> Option<String> {
         let MemberTypesTable { own, record, .. } = &*self.table.lock();
         let lacks = |shape: &Shape| shape.lacks(own, command);
@@ -129,7 +130,7 @@ impl MemberTypes {
         shapes
     }
 
-    /// What the file must contain; `None` if it isn't needed.
+    /// The record that the file must contain; `None` if no file is needed.
     pub(crate) fn record(&self) -> Option<MemberTypesRecord> {
         Some(self.table.lock().record.clone()).filter(|record| *record != MemberTypesRecord::default())
     }

@@ -26,7 +26,7 @@ pub(crate) struct SnapshotTypes {
 }
 
 impl ItemTypes {
-    /// A type is compared with the one of the same name. A renamed type must match any of the types.
+    /// Checks `new` against the recorded type of the same name. A renamed type must match one of the recorded types.
     fn admit(&self, new: &StoredType) -> Result<(), TypeChange> {
         let is_known = self.types.iter().any(|old| old.name == new.name);
         let candidates = self.types.iter().filter(|old| if is_known { old.name == new.name } else { self.is_complete });
@@ -60,7 +60,7 @@ fn compare(old: &StoredType, new: &StoredType) -> Result<(), TypeChange> {
     new.clone().succeed(old, "snapshot item")
 }
 
-/// What this thread has seen of the snapshot that it is writing or restoring.
+/// The item types that this thread has seen in the snapshot that it is writing or restoring.
 #[derive(Default)]
 pub(super) struct SnapshotNotes {
     pub(super) types: Vec<StoredType>,
@@ -73,7 +73,7 @@ pub(super) struct SnapshotNotes {
 thread_local!(static NOTES: RefCell<Option<SnapshotNotes>> = const { RefCell::new(None) });
 
 pub(super) fn with_notes<T>(notes: SnapshotNotes, work: impl FnOnce() -> T) -> (T, SnapshotNotes) {
-    /// Also ends the notes after a panic.
+    /// Ends this thread's notes when dropped, also after a panic.
     struct NotesGuard(Option<SnapshotNotes>);
 
     impl Drop for NotesGuard {
@@ -113,6 +113,7 @@ pub(crate) fn note_bytes(bytes: usize) {
 #[derive(Default)]
 pub(super) struct ReceivedTypes {
     pub(super) newest: Option<SnapshotTypes>,
-    /// That of the snapshot which is about to be installed. A late message of another transfer doesn't replace it.
+    /// The description of the snapshot that is about to be installed. A late message of another transfer doesn't
+    /// replace it.
     pub(super) matched: Option<SnapshotTypes>,
 }

@@ -62,7 +62,7 @@ fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Res
 /// Skips over postcard's encoding of a value.
 struct ShapeReader<'a> {
     bytes: &'a [u8],
-    /// Stops at the variant that begins so many bytes before the end.
+    /// Stops at the variant that begins this many bytes before the end.
     wanted: Option<usize>,
 }
 

@@ -8,7 +8,7 @@ use core::any::type_name;
 
 use serde::de::Visitor;
 
-/// A type that is asked for a sample value.
+/// A type for which the tracer needs a sample value.
 #[derive(Clone, Copy)]
 pub(super) enum SampledType {
     /// Its `Deserialize` is known to return an error for a value that it rejects.
@@ -17,7 +17,7 @@ pub(super) enum SampledType {
     Other(&'static str),
 }
 
-/// What a type gets if it asks for a string or for bytes.
+/// The sample that a type gets if it deserializes a string or bytes.
 #[derive(Clone, Copy)]
 pub(super) struct SampleValue {
     pub(super) text: &'static str,

@@ -1,4 +1,4 @@
-//! What postcard's encoding of a type looks like, and which edits keep the meaning of encoded values.
+//! Describes the structure of a type's postcard encoding, and checks which edits keep the meaning of encoded values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ pub(crate) struct Shape {
     pub(super) parts: Vec<Self>,
 }
 
-/// Part of a stored format: only append variants.
+/// The kind of a shape. It is part of a stored format, so only append variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum ShapeKind {
     /// Couldn't be traced, and matches everything.
@@ -41,9 +41,10 @@ pub(super) enum ShapeKind {
 }
 
 impl Shape {
-    /// Checks that this shape reads values of the shape `old` with their meaning, and keeps what only `old` knows.
+    /// Checks that this shape reads values of the shape `old` with their meaning, and keeps the parts that only `old`
+    /// describes.
     ///
-    /// The error describes the first change. `path` names the place of this shape in its type.
+    /// The error describes the first change. `path` locates this shape in its type.
     pub(super) fn succeed(&mut self, old: &Self, path: &str) -> Result<(), String> {
         match (old.kind, self.kind) {
             (_, ShapeKind::Unknown) if self.ancestor.is_none() => {
@@ -273,5 +274,5 @@ impl TryFrom<Vec<ShapeNode>> for Shape {
 /// The commands of `blockraft-raft-blocks` use it, so that a group can add a state to its blocks.
 const EXTENSION_FIELD: &str = "$extension";
 
-/// Further recursions aren't expanded.
+/// Beyond this many parts, recursions aren't expanded.
 const UNFOLDED_PARTS_MAX: usize = 1 << 18;

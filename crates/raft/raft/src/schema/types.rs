@@ -1,4 +1,4 @@
-//! The description of a stored type, and the changes that it refuses.
+//! The description of a stored type, and the incompatible changes that it detects.
 
 use core::any::type_name;
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ impl StoredType {
         self.shape.kind == ShapeKind::Unknown
     }
 
-    /// Checks that this type reads values of the type `old`, and keeps what only `old` knows.
+    /// Checks that this type reads values of the type `old`, and keeps the parts that only `old` describes.
     pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), TypeChange> {
         let compare = |old: &Shape, new: &Shape| {
             let mut merged = new.clone();
@@ -61,7 +61,7 @@ impl StoredType {
                 }
             })
         };
-        // First, so that a change keeps the id that 0.6.0 has given it.
+        // Compare the plain shapes first, so that a change keeps the id that release 0.6.0 gave it.
         compare(&old.shape.plain(), &self.shape.plain())?;
         compare(&old.shape.unfolded(), &self.shape.unfolded())?;
         self.shape = compare(&old.shape, &self.shape)?;

@@ -74,7 +74,7 @@ pub(crate) struct FileChangedError;
 /// Chunks are identified by their offset.
 struct FileChunks {
     file: File,
-    /// From the first read of each chunk.
+    /// The checksum of each chunk, from its first read.
     checksums: BTreeMap<u64, u128>,
     latest: Option<(u64, Vec<u8>)>,
 }
@@ -100,5 +100,5 @@ impl FileChunks {
     }
 }
 
-/// The checksums of a terabyte take about 12 MiB.
+/// The chunk size. With it, the checksums of a terabyte take about 12 MiB.
 const CHUNK_BYTES: u64 = 4 << 20;

@@ -31,7 +31,7 @@ pub(crate) fn write_with(
     let unfinished = temporary(name);
     files.remove(&unfinished)?;
     let written = encode(&|bytes| files.append(&unfinished, bytes), FIRST_FORMAT, header, body);
-    // The log needs the room if the disk is full.
+    // Remove the unfinished file after an error: if the disk is full, the log needs the space.
     written.and_then(|()| prepare(&unfinished)).inspect_err(|_| drop(files.remove(&unfinished)))?;
     files.rename(&unfinished, name)?;
     files.length(name)
@@ -94,7 +94,7 @@ pub(crate) fn start(format: u8) -> Vec<u8> {
     [&MAGIC[..], &[format]].concat()
 }
 
-/// The error of a start that can't read the member's own files. No further start mends a damaged file.
+/// The error of a start that can't read the member's own files. A restart doesn't repair a damaged file.
 pub(crate) fn unreadable(files: &dyn FileStore, error: io::Error) -> Error {
     error.downcast::<DamagedFileError>().map_or_else(failed(format!("loading {files}")), |damaged| lost(files, damaged))
 }

@@ -15,7 +15,7 @@ use crate::batch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StorageWork {
-    /// Applying entries with so many commands, perhaps behind a long read.
+    /// Applying entries with this many commands, perhaps behind a long read.
     Apply(usize),
     /// Freezing the state or syncing the database, before a compaction.
     Flush,
@@ -39,7 +39,7 @@ impl DelayFn {
     }
 }
 
-/// Tells what each job of the state machine has to do.
+/// Converts each job of the state machine into the amount of work to simulate.
 #[derive(Default)]
 pub(crate) struct WorkCounter {
     /// The newest batch of each member. A repeated batch isn't executed, and takes no time.

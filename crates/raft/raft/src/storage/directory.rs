@@ -93,7 +93,7 @@ pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
 
 const LOCK: &str = "lock";
 
-/// Space that a start on a full volume frees.
+/// The file that reserves disk space, which a start on a full volume frees.
 const RESERVE: &str = "reserve";
 
 /// A stop may interrupt a transfer, whose file can be as large as the state.

@@ -62,7 +62,7 @@ pub(crate) async fn with_files<T: Send + 'static>(
     tokio::task::spawn_blocking(move || span.in_scope(|| work(files.as_ref()))).await.map_err(io::Error::other)?
 }
 
-/// `None` for a missing file.
+/// Converts the error for a missing file into `None`.
 pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -80,8 +80,8 @@ pub(crate) const TEMPORARY: &str = ".raft-tmp";
 /// The newest snapshot. With a database, the file exists only during an installation.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
-/// The local snapshot of a block store, until the one that replaces it is installed. It may contain blocks that the store hasn't
-/// taken, so a start restores it first.
+/// The local snapshot of a block store, until the one that replaces it is installed. It may contain blocks that the
+/// store hasn't stored, so a start restores it first.
 pub(crate) const REPLACED: &str = "snapshot-replaced";
 
 /// A backup or a snapshot of another member, before its installation.
@@ -93,16 +93,17 @@ pub(crate) const RESTORING: &str = "restoring";
 /// An empty file, which records that this member bootstrapped its group from a backup. Without a group, it has only tried to.
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 
-/// Keeps this member fenced over restarts.
+/// The file that keeps this member fenced across restarts.
 pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
 
-/// Keeps a lifted fence down.
+/// The file that records lifted fences, so that they aren't raised again.
 pub(crate) const UNDONE: &str = blockraft_peers::lifted_fence_file::NAME;
 
 /// The high-water marks of the peers.
 pub(crate) const WITNESS: &str = "witness";
 
-/// The report that this member was rolled back or wiped. The peer that knows may be down at the next start.
+/// The file that records a peer's report that this member was rolled back or wiped. That peer may be down at the next
+/// start.
 pub(crate) const ROLLED_BACK: &str = "rolled-back";
 
 const SMALL_BYTES_MAX: u64 = 64 << 10;

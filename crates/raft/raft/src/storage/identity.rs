@@ -75,7 +75,8 @@ impl Identity {
 
     /// Records that the group has reached `protocol`.
     pub(crate) fn raise_protocol(files: &dyn FileStore, protocol: u32) -> io::Result<()> {
-        // The state machine and the statuses may tell at the same time, and the writes would share a temporary file.
+        // The state machine and the status messages may raise the protocol at the same time, and the writes would share
+        // a temporary file.
         static RAISING: Mutex<()> = Mutex::new(());
         if Self::load(files)?.1 >= protocol {
             return Ok(());
@@ -94,7 +95,8 @@ impl Identity {
     }
 }
 
-/// The beginning of the log. The random incarnations of the founders tell groups apart, so no cluster id is needed.
+/// The anchor at the start of the log. The random incarnations of the initial members distinguish groups, so no cluster
+/// id is needed.
 pub(crate) fn birth(genesis: &Membership) -> Anchor {
     Anchor { position: Position::ZERO, chain: ChainDigest::genesis(ClusterId::from_bytes([0; 16]), GROUP, genesis) }
 }

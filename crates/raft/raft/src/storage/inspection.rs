@@ -1,4 +1,4 @@
-//! What a member's directory says, without opening it.
+//! Inspects a member's directory without opening it.
 
 use std::fs::File;
 use std::io;
@@ -7,7 +7,8 @@ use std::path::Path;
 use crate::storage::backup_file::BackupFile;
 use crate::storage::identity::Identity;
 
-/// Whether a member was started in `directory`, and has never had a group. False if that can't be read. Blocks.
+/// Whether a member was started in `directory`, and has never had a group. False if that can't be read. This call
+/// blocks.
 #[must_use]
 pub fn has_never_joined(directory: &Path) -> bool {
     read_identity(directory).is_ok_and(|identity| identity.genesis.is_none())

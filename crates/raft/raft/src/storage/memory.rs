@@ -23,7 +23,7 @@ pub struct MemoryStorage {
 #[derive(Debug, Default)]
 struct MemoryContents {
     files: NamedFiles,
-    /// Counts starts and power cuts.
+    /// The number of starts and power cuts.
     opening: u64,
     changes_until_power_cut: Option<u32>,
     delays: Option<DelayFn>,
@@ -46,7 +46,8 @@ impl MemoryStorage {
         Self { log: self.log.copy(), content: Arc::new(Mutex::new(copied)) }
     }
 
-    /// Lets `changes` changes of files pass, and cuts the power after the next: log and files fail until the next start.
+    /// Lets `changes` file changes succeed, and cuts the power after the next one. The log and the files then fail
+    /// until the next start.
     #[doc(hidden)]
     pub fn cut_power_after(&self, changes: Option<u32>) {
         self.content.lock().changes_until_power_cut = changes;

@@ -1,4 +1,4 @@
-//! The free space around a member's directory.
+//! Measures and reserves free space on the volume of a member's directory.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(crate) fn release_reserve_if_full(reserve: &Path) {
     }
 }
 
-/// `None` on a file system that doesn't know its size.
+/// The free space of the volume; `None` on a file system that doesn't know its size.
 fn free_bytes(path: &Path) -> Option<u64> {
     VolumeSpace::at(path).ok().filter(|volume| volume.bytes != 0).map(|volume| volume.free_bytes)
 }

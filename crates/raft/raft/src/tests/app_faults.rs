@@ -137,7 +137,7 @@ pub(super) async fn a_long_read_at_the_leader_holds_up_no_follower_and_keeps_the
     let waits_for_reader = Arc::clone(&group[leader].if_running().unwrap().state.waits_for_reader);
     hangs.begin(leader, APPLY);
     waits_for_reader.store(true, Ordering::Relaxed);
-    // More batches than the leader has places for unanswered proposals.
+    // More batches than the leader has slots for pending proposals.
     group.write(follower, 4_200).await;
     pass(60_000).await;
     waits_for_reader.store(false, Ordering::Relaxed);

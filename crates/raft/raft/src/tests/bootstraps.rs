@@ -45,7 +45,7 @@ async fn no_group_is_bootstrapped_with_a_member_that_forbids_it() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_forbids_a_bootstrap_is_no_initial_member_even_while_it_keeps_waiting() {
     let mut group = Group::planned(3);
-    // Member 3 can't rule out that member 2 has a group, so it keeps answering member 1.
+    // Member 3 can't rule out that member 2 has a group, so it keeps responding to member 1.
     group.network.disconnect(NodeId(2), NodeId(3));
     for id in 1..=3 {
         group.start_with(id, |builder| builder.bootstrap_if(id != 3)).await.unwrap();

@@ -5,7 +5,7 @@ use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass, soon};
 use crate::tests::list::{Command, Rows};
 use crate::tests::transfers::with_lagging_member;
 
-/// A lone member whose log is compacted, and whose last commits aren't synced.
+/// A single node whose log is compacted, and whose last commits aren't synced.
 async fn compacted() -> Group {
     let group = Group::planned(1).with_databases().started().await;
     group.write(1, MANY).await;

@@ -62,7 +62,8 @@ async fn an_old_copy_is_refused_also_later_without_its_witness() {
     let old = group.storages[&follower].copy();
     group.write(follower, 3).await;
     group.crash(follower).await;
-    // While the old connections last, the others take the next process for a possible clone, and answer a second later.
+    // While the old connections last, the others take the next process for a possible clone, and respond a second
+    // later.
     group.isolate(follower);
     pass(1).await;
     group.reconnect(follower);

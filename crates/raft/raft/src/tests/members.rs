@@ -1,4 +1,4 @@
-//! Formation, and changes of members.
+//! Bootstrap and membership changes.
 
 use core::time::Duration;
 

@@ -180,7 +180,7 @@ async fn until_unwanted(requests: &mut watch::Receiver<ChunkRequest>, fetch: Chu
     }
 }
 
-/// What the writer of a snapshot shares with [`supervise`].
+/// The progress that the writer of a snapshot shares with [`supervise`].
 #[derive(Default)]
 struct ExportProgress {
     bytes: AtomicU64,
@@ -189,7 +189,7 @@ struct ExportProgress {
     is_outrun: AtomicBool,
 }
 
-/// Lets the log grow with the snapshot, and gives the transfer up before the log that it holds makes writes wait.
+/// Raises the log's limit as the snapshot grows, and abandons the transfer before the retained log makes writes wait.
 /// Also reports a snapshot that has stopped growing, so that another member takes over.
 async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &ExportProgress) -> Infallible {
     let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));

@@ -23,7 +23,7 @@ pub(crate) struct TransferState {
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
     /// Notified when the received snapshot is installed or not needed.
     pub(crate) offer_decided: Notify,
-    /// By receiver: the entry after which the log must stay.
+    /// By receiver: the index after which log entries must be kept.
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
     /// The last entry of the newest snapshot that a caller asked for.
     pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
@@ -71,7 +71,7 @@ impl AppendGate for TransferGate {
             }
             LogEvent::Unreadable(index) => self.0.log_limit.note_unreadable(index),
             LogEvent::SnapshotUnneeded(_) => self.0.offer_decided.notify_one(),
-            // A new leader tries for itself.
+            // A member that has just become leader tries again, whatever failed before.
             LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_failure.lock() = None,
             _ => {}
         }
@@ -102,5 +102,6 @@ impl AppendGate for TransferGate {
     }
 }
 
-/// A member that couldn't write a snapshot isn't asked to lead for so long. So if none can, leadership soon stays.
+/// A member that couldn't write a snapshot isn't asked to lead for this long. So if no member can write one, leadership
+/// soon stops moving.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

@@ -67,7 +67,7 @@ impl<A: App> SnapshotImport<A> {
         with_files(&self.files, |files| files.remove(RECEIVED)).await
     }
 
-    /// Also succeeds if the transfer is given up for another one.
+    /// Imports one snapshot from `source`. Also succeeds if the transfer is abandoned for another one.
     async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
         let mut fetch = ChunkRequest { transfer, offset: 0 };
@@ -159,10 +159,10 @@ fn verify(files: &dyn FileStore) -> io::Result<(AppliedState, u128)> {
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The transfer then fails and begins again.
+/// How often a snapshot's description is requested. The transfer then fails and starts again.
 const DESCRIPTION_REQUESTS_MAX: u32 = 20;
 
-/// Unanswered requests after which a former leader is given up.
+/// The number of requests without a response after which a transfer from a former leader is abandoned.
 const SILENCES_MAX: u64 = 6;
 
 /// The pause doubles with each failure in a row, because every attempt makes the leader write a snapshot.

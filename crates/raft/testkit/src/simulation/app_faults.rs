@@ -46,14 +46,15 @@ pub(crate) async fn delay(run_state: Weak<RunState>, id: NodeId, work: StorageWo
     }
 }
 
-/// Strains `victim` for a moment, among the other faults.
+/// Injects a brief application fault into `victim`, among the other faults.
 pub(crate) async fn inject_brief_app_fault(run_state: Arc<RunState>, victim: NodeId) {
     begin(&run_state, victim);
     run_state.outage().await;
     run_state.checker.app_faults.lock().remove(&victim);
 }
 
-/// Strains one of three or more healthy voters, under enough writes to fill the logs several times.
+/// Injects an application fault into one of three or more healthy voters, under enough writes to fill the logs several
+/// times.
 pub(crate) async fn inject_app_fault(run_state: &RunState) -> Result<(), Violation> {
     let victim = run_state.pick(run_state.members.lock().iter().copied()).filter(|_| run_state.one_in(3));
     let victim = victim.or_else(|| run_state.members.lock().iter().copied().find(|id| run_state.leads(*id)));
@@ -113,7 +114,7 @@ async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, S
         }
         for (id, node) in run_state.running.lock().iter() {
             let padded = node.last_entry().map_or(0, |last| last.index.since(first)).min(node.stats().log_size);
-            // The rest is for entries without commands, those on their way, and the allowance for the snapshot.
+            // The margin is for entries without commands, entries in flight, and the allowance for the snapshot.
             if padded * PADDING_BYTES as u64 > 2 * run_state.config.max_log_bytes {
                 return Err(format!("the log of member {id} has {padded} entries of {PADDING_BYTES} bytes"));
             }

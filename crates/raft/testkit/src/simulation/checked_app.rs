@@ -18,7 +18,7 @@ use crate::simulation::report::Report;
 
 pub(crate) type SimulatedNode = RaftNode<Deduplicated<CheckedApp>>;
 
-/// What the watchers and clients of a run share.
+/// Checks the invariants of a run. It is shared by the run's `CheckedApp`s and clients.
 pub(crate) struct Checker {
     pub(crate) model: Arc<Model>,
     pub(crate) ledger: Mutex<CommandLedger>,
@@ -33,12 +33,12 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
-    /// Ends the run.
+    /// Ends the run with `violation`.
     pub(crate) fn fail(&self, violation: Violation) {
         let _only_the_first_counts = self.violations.try_send(violation);
     }
 
-    /// Runs `work` unless a law is broken already. An error or a panic ends the run.
+    /// Runs `work` unless an invariant is violated already. An error or a panic ends the run.
     pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, Violation>) -> Option<T> {
         if self.violations.capacity() == 0 {
             return None;
@@ -62,7 +62,8 @@ impl Checker {
         replica.commit(count)
     }
 
-    /// Applies the commands `batch` in one call. Another reply than the first breaks `invariant`.
+    /// Applies the commands `batch` in one call. A reply that differs from a command's first reply violates
+    /// `invariant`.
     pub(crate) fn apply(
         &self,
         replica: &mut AppInstance,
@@ -90,11 +91,11 @@ impl Checker {
     }
 }
 
-/// What is wrong with a member's application.
+/// A fault that is injected into a member's application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AppFault {
     SlowApply,
-    /// In `apply`, or in a read that keeps `apply` waiting.
+    /// The application hangs in `apply`, or in a read that keeps `apply` waiting.
     HangingApply,
     HangingSnapshot,
     HangingRestore,
@@ -103,14 +104,14 @@ pub(crate) enum AppFault {
 
 #[derive(Default)]
 pub(crate) struct SnapshotRecords {
-    /// The application's snapshots by count. A member's snapshot holds only the count, so that the order of a hash map
-    /// affects neither `compare_replicas` nor the run.
+    /// The application's snapshots by their count of commands. A member's snapshot holds only the count, so that the
+    /// order of a hash map affects neither `compare_replicas` nor the run.
     bytes: BTreeMap<usize, Vec<u8>>,
     pub(crate) are_failing: bool,
     pub(crate) last_failure: Option<Instant>,
 }
 
-/// The content of a watcher's database.
+/// The content of a `CheckedApp`'s database.
 #[derive(Clone, Default)]
 pub(crate) struct DatabaseContents {
     count: usize,
@@ -120,10 +121,10 @@ pub(crate) struct DatabaseContents {
 
 type EncodedRequests = Arc<BTreeMap<u64, Vec<u8>>>;
 
-/// What outlasts a member's process, beside its storage.
+/// The state that outlasts a member's process, in addition to its storage.
 #[derive(Default)]
 pub(crate) struct PersistedState {
-    /// Whether the watcher acts as a database.
+    /// Whether the `CheckedApp` acts as a database.
     pub(crate) is_database: bool,
     pub(crate) committed: DatabaseContents,
     pub(crate) synced: DatabaseContents,
@@ -143,7 +144,7 @@ pub(crate) struct CheckedApp {
     /// The batches that `replica` has applied since its start or its last restore.
     batches: Vec<RangeInclusive<usize>>,
     requests: EncodedRequests,
-    /// The law that a difference breaks.
+    /// The invariant that is violated if the states differ.
     suspect: Invariant,
     pub(crate) count: usize,
 }
@@ -251,7 +252,7 @@ impl CheckedApp {
 impl App for CheckedApp {
     /// A ticket of the ledger, the version of its command, and padding that fills the log.
     type Command = (usize, u32, String);
-    /// The count after the command.
+    /// The count of applied commands, including this one.
     type Reply = usize;
 
     fn apply(&mut self, _: Self::Command) -> usize {

@@ -1,4 +1,4 @@
-//! Writes and reads at any member, and tells the ledger of the answers.
+//! Writes and reads at any member, and records the responses in the ledger.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::simulation::failure::Invariant;
 use crate::simulation::maintenance::maintain;
 use crate::simulation::run_state::RunState;
 
-/// Begins requests in bursts, without waiting for answers. Each request holds a clone of `open`.
+/// Begins requests in bursts, without waiting for responses. Each request holds a clone of `open`.
 pub(crate) async fn make_requests(run_state: Arc<RunState>, open: mpsc::Sender<()>) {
     while run_state.has_faults() {
         run_state.wait(0..100).await;
@@ -72,7 +72,7 @@ async fn write_with_id(run_state: &RunState, mut id: NodeId, mut node: Simulated
         (id, node) = other;
         run_state.report().repeated_requests += 1;
         let was_applied = run_state.checker.ledger.lock().is_applied(ticket);
-        // A refused repetition says nothing about the first attempt.
+        // A refused retry says nothing about the first attempt.
         outcome = node.append_entry(request.clone()).await.or(outcome);
         run_state.report().deduplicated_requests += u64::from(was_applied && outcome.is_ok());
     }

@@ -49,7 +49,7 @@ pub(crate) async fn strand_a_follower(run_state: &RunState) -> Result<(), Violat
     for id in &others[..damaged] {
         damage_applied_entry(run_state, *id, cached + run_state.disks.draw(0..missed));
     }
-    // Perhaps so many others leave that the quorum needs the late member.
+    // Sometimes so many other members leave that the quorum needs the lagging member.
     let leaving = if run_state.disks.draw(0..2) == 0 { others.len() / 2 } else { 0 };
     let (staying, leaving) = others.split_at(others.len() - leaving);
     for id in staying {

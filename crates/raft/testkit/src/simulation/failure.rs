@@ -1,9 +1,9 @@
-//! A broken law, and its probable cause.
+//! A violated invariant, and its probable cause.
 
 use core::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// A broken law. `Debug` and `Display` both give the finding, its probable cause, and the seed.
+/// A violated invariant. `Debug` and `Display` both give the finding, its probable cause, and the seed.
 #[derive(Clone)]
 pub struct Failure {
     pub(crate) seed: u64,
@@ -74,7 +74,7 @@ impl Invariant {
         Violation { invariant: self, finding: finding.to_string() }
     }
 
-    /// A panic in `work` breaks this law.
+    /// Runs `work`. A panic in it violates this invariant.
     pub(crate) fn catching<T>(self, work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
         catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
@@ -82,7 +82,7 @@ impl Invariant {
         })
     }
 
-    /// Any failure of `work` breaks this law, since the same work succeeds outside of `situation`.
+    /// Any failure of `work` violates this invariant, since the same work succeeds outside of `situation`.
     pub(crate) fn blamed<T>(
         self,
         situation: &str,

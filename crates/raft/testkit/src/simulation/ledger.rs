@@ -1,7 +1,7 @@
-//! The order of all commands, and what the callers were told.
+//! The order of all commands, and the responses that their callers got.
 //!
-//! A state is named by its count of commands. Since all members share one order, a history is linearizable if no answer
-//! has a lower count than an answer that preceded the request.
+//! A state is named by its count of commands. Since all members share one order, a history is linearizable if no
+//! response has a lower count than a response that preceded the request.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +11,15 @@ use crate::simulation::failure::{Invariant, Violation};
 
 #[derive(Default)]
 pub(crate) struct CommandLedger {
-    /// By ticket.
+    /// Each command and its outcome, indexed by ticket.
     commands: Vec<(Vec<u8>, CommandOutcome)>,
-    /// Tickets, as first applied.
+    /// The tickets, in the order in which their commands were first applied.
     order: Vec<usize>,
     /// The log index of each command in `order`.
     indexes: Vec<LogIndex>,
     /// Tickets that must directly follow the previous ticket.
     joined: BTreeSet<usize>,
-    /// The highest count in any answer.
+    /// The highest command count in any response.
     pub(crate) responded: usize,
 }
 
@@ -31,7 +31,7 @@ enum CommandOutcome {
 }
 
 impl CommandLedger {
-    /// Returns the command's ticket.
+    /// Records a new command, and returns its ticket.
     pub(crate) fn submit(&mut self, command: Vec<u8>) -> usize {
         self.commands.push((command, CommandOutcome::Open));
         self.commands.len() - 1

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::simulation::run_state::{ProcessFault, RunState};
 
 pub(crate) struct SimulatedLink {
-    /// Gone at a crash, so that no destructor sends a frame.
+    /// This reference dies at a crash, so that no destructor sends a frame.
     life: Weak<Arc<RunState>>,
     node: NodeId,
     reliable: Arc<dyn Transport>,
@@ -71,8 +71,8 @@ impl Hooks for SimulatedLink {
         Ok(())
     }
 
-    /// A small snapshot has three chunks. The receiver stores the last, records the types in four changes, and then
-    /// begins the installation.
+    /// A small snapshot has three chunks. The receiver stores the last, records the types in four file changes, and
+    /// then begins the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(run_state) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;

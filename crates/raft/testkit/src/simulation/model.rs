@@ -1,4 +1,4 @@
-//! The user's application without its types, so that the members are compiled once.
+//! The user's application with its types erased, so that the member code is compiled only once.
 
 use core::any::Any;
 use core::fmt::Debug;
@@ -240,5 +240,5 @@ pub(crate) fn difference<T: PartialEq + Debug>(found: &T, expected: &T) -> Optio
     Some(format!("\n     found: {found}\n  expected: {expected}"))
 }
 
-/// Characters of a value in a failure.
+/// The maximum number of characters of a value that a failure shows.
 const SHOWN_MAX: usize = 1_000;

@@ -1,4 +1,4 @@
-//! Changes the members during the faults, one change at a time.
+//! Makes membership changes during the faults, one at a time.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub(crate) struct Operator<'a> {
 }
 
 impl<'a> Operator<'a> {
-    /// Founds the group. Returns after the faults, once the last change is finished.
+    /// Bootstraps the group, and then changes its members. Returns after the faults, once the last change is finished.
     pub(crate) async fn run(run_state: &'a Arc<RunState>) -> Result<(), Violation> {
         let size = [1, 1, 2, 3, 3, 3, 3, 5][run_state.draw(0..8) as usize];
         let mut operator = Self { run_state, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };

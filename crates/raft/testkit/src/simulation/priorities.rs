@@ -15,7 +15,7 @@ pub(crate) struct Priorities {
 }
 
 impl Priorities {
-    /// Has a random stream of its own, so that it doesn't change the seed's other choices.
+    /// Uses a random stream of its own, so that it doesn't change the seed's other choices.
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(!seed);
         let table = rng.random_ratio(1, 4).then(|| core::array::from_fn(|_| rng.random_range(-1..3)));

@@ -28,7 +28,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts the member `id` on an empty storage, in the place of an earlier process.
+    /// Starts the member `id` on an empty storage, replacing any earlier process.
     pub(crate) fn spawn(run_state: &Arc<RunState>, id: NodeId) {
         let (sender, mut faults) = mpsc::channel(1);
         let was_wiped = run_state.processes.lock().insert(id, sender).is_some();
@@ -53,7 +53,7 @@ impl Process {
         });
     }
 
-    /// One start and its end. `None` if no other start follows.
+    /// Runs the process from one start until it exits. Returns `None` if no other start follows.
     async fn live(&self, faults: &mut mpsc::Receiver<ProcessFault>) -> Option<()> {
         let Self { run_state, id, storage, persisted, .. } = self;
         let checked_app =
@@ -148,7 +148,7 @@ impl Process {
         }
     }
 
-    /// Runs the member, and returns the reason of its stop.
+    /// Runs the member, and returns why it stopped.
     async fn run(&self, checked_app: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
         let run_state = Arc::clone(&self.run_state);
         let id = self.id;
@@ -192,5 +192,5 @@ impl Process {
     }
 }
 
-/// Polls of a member while the virtual time stands still.
+/// The maximum number of polls of a member while virtual time doesn't advance.
 const POLLS_MAX: u32 = 100_000;

@@ -1,6 +1,7 @@
-//! What a simulation has met.
+//! Counts the events and faults that a simulation has covered.
 
-/// What a [`Simulation`](crate::Simulation) has met, summed over its seeds. A count of zero calls for more seeds.
+/// The events and faults that a [`Simulation`](crate::Simulation) has covered, summed over its seeds. A count of zero
+/// calls for more seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Report {
@@ -26,7 +27,7 @@ pub struct Report {
     pub power_cuts: u64,
     /// Orderly stops before a restart.
     pub shutdowns: u64,
-    /// Times that a member stood still.
+    /// Times that a member was paused.
     pub pauses: u64,
     /// Cuts in both directions.
     pub partitions: u64,
@@ -78,12 +79,12 @@ pub struct Report {
     pub interrupted_transactions: u64,
     /// Times that one member's application was made slow, or hang, or fail its snapshots.
     pub strained_members: u64,
-    /// Leaders whose application stayed so while the log was filled several times.
+    /// Leaders whose application had such a fault while the log was filled several times.
     pub strained_leaders: u64,
     /// Members that stopped because the simulation made `apply_batch` or `restore` fail.
     pub failed_applications: u64,
     /// Log entries of running members that were made unreadable.
     pub damaged_entries: u64,
-    /// A hash of the time, the ends and the length of every frame, which the same seeds repeat.
+    /// A hash of the time, sender, receiver and length of every frame. The same seeds give the same hash.
     pub(crate) trace: u64,
 }

@@ -1,4 +1,5 @@
-//! The run of one seed: faults, a rest, a request at every member, and perhaps a long strain on one, or damaged logs.
+//! The run of one seed: faults, a recovery period, a request at every member, and perhaps a long application fault at
+//! one member, or damaged logs.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, che
 use crate::simulation::report::Report;
 use crate::simulation::run_state::{FAULT_TIME, RunState};
 
-/// Adds the run to `report`.
+/// Runs one seed, and adds its counts to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {
     report.seeds += 1;
     let (violations, mut found) = mpsc::channel(1);

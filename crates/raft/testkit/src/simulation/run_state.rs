@@ -1,4 +1,4 @@
-//! What the tasks of one run share.
+//! The state that the tasks of one simulation run share.
 
 use core::ops::Range;
 use core::time::Duration;
@@ -34,7 +34,8 @@ pub(crate) struct RunState {
     pub(crate) has_delays: bool,
     /// The members that the operator wants. Only others may stop by themselves.
     pub(crate) members: Mutex<BTreeSet<NodeId>>,
-    /// Such a learner may never have heard of its admission, and then finds its id used up.
+    /// Learners that were removed. Such a learner may never have learned of its admission, and then finds its id used
+    /// up.
     pub(crate) removed_learners: Mutex<BTreeSet<NodeId>>,
     pub(crate) running: Mutex<BTreeMap<NodeId, SimulatedNode>>,
     /// Removing a sender ends its process for ever.
@@ -46,7 +47,7 @@ pub(crate) struct RunState {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProcessFault {
     Crash,
-    /// A crash that also happens after the time of faults.
+    /// A crash that can also happen after the fault phase.
     Restart,
     PowerCut {
         after_changes: u32,
@@ -119,7 +120,7 @@ impl RunState {
         sleep(Duration::from_millis(self.draw(milliseconds)))
     }
 
-    /// Waits for the length of a fault. None outlasts the time of faults.
+    /// Waits for the duration of a fault. No fault outlasts the fault phase.
     pub(crate) fn outage(&self) -> Sleep {
         let length = Duration::from_millis(self.draw(if self.one_in(2) { 1..200 } else { 200..2_000 }));
         sleep(length.min(FAULT_TIME.saturating_sub(self.began.elapsed())))
@@ -142,7 +143,7 @@ impl RunState {
         self.node(id).is_some_and(|node| node.is_leader())
     }
 
-    /// A member, with a preference for the leader.
+    /// Picks a member for a fault, with a preference for the leader.
     pub(crate) fn victim(&self) -> NodeId {
         let members = self.members.lock();
         let leader = members.iter().find(|id| self.leads(**id) && self.one_in(3));

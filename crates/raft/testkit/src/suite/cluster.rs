@@ -27,7 +27,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Returns once every member has taken a command.
+    /// Bootstraps a group, and returns once every member has accepted a command.
     pub(crate) async fn form(fixture: Arc<dyn Fixture>, size: u64, config: RaftConfig) -> Self {
         let (storages, nodes, wiring, written) = Default::default();
         let mut cluster = Self { fixture, config, storages, nodes, wiring, written };
@@ -64,7 +64,7 @@ impl Cluster {
         &self.nodes[&id]
     }
 
-    /// The members of a group of three.
+    /// The members of a group of three, with the leader first.
     pub(crate) async fn leader_first(&self) -> [NodeId; 3] {
         let mut ids = [1, 2, 3].map(NodeId);
         let leader = until("a leader is elected", || ids.iter().position(|id| self.node(*id).is_leader())).await;

@@ -10,7 +10,7 @@ use blockraft_transport::{Bulk, PeerAddress, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// Each pair is a source and a target.
+/// The state of the test's links. Each pair is a source and a target.
 #[derive(Default)]
 pub(crate) struct TestLinks {
     pub(crate) cut: Vec<(NodeId, NodeId)>,

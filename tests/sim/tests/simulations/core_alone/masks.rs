@@ -1,6 +1,6 @@
 //! Links that work in one direction, in both or not at all.
 //!
-//! Wherever enough members hear each other, a member must lead, commit, and go on leading. In the outage of
+//! Wherever enough members hear each other, a member must lead, commit, and continue leading. In the outage of
 //! Cloudflare's etcd in 2020, a mask of links left the cluster without a stable leader.
 
 use blockraft_test_inputs::rounds;
@@ -79,7 +79,7 @@ impl Ring {
         }
     }
 
-    /// Delivers the messages sent since the last tick; the answers stay on their way.
+    /// Delivers the messages sent since the last tick; the responses stay on their way.
     fn deliver(&mut self) {
         for (from, to) in self.cluster.busy() {
             if self.mask.is_open(from, to) {
@@ -100,7 +100,7 @@ impl Ring {
     }
 }
 
-/// Puts the mask into force, lets time pass, and judges terms and commits.
+/// Puts the mask into force, lets time pass, and checks terms and commits.
 fn check(mask: Mask, first: Option<u64>, seed: u64) {
     let mut ring = Ring::begin(mask, first, seed);
     let term = ring.term();

@@ -36,7 +36,7 @@ impl Pair {
                 for id in up.iter().copied().filter(|id| id != candidate) {
                     self.ticks(id, ELECTION_TICKS);
                 }
-                // No election timeout is longer; a leader goes on leading.
+                // No election timeout is longer; a leader continues leading.
                 let _ = (0..2 * ELECTION_TICKS).any(|_| self.tick(*candidate) == Timer::ElectionDue);
                 self.settle(up);
             }

@@ -11,7 +11,7 @@ pub(crate) enum Episode {
     Election { up: Vec<u64>, candidate: u64 },
     /// Only members in `up` hear each other, and their leader gets `count` commands.
     Writes { up: Vec<u64>, count: u64 },
-    /// The leader gets `count` commands and sends them to `to`; no answers arrive.
+    /// The leader gets `count` commands and sends them to `to`; no responses arrive.
     NoResponse { to: Vec<u64>, count: u64 },
     /// A member crashes and starts again from its disk.
     Restart { id: u64 },

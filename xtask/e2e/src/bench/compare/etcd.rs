@@ -133,7 +133,7 @@ const PROGRAM: &str = "etcd";
 const MEMBERS: usize = 3;
 const METRICS_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Room for a block of 4 MiB and its name; etcd's own limit is 1.5 MiB.
+/// Enough for a block of 4 MiB and its name; etcd's own limit is 1.5 MiB.
 const REQUEST_BYTES_MAX: &str = "8388608";
 
 /// 16 GiB; etcd's own limit of 2 GiB ends a run of large blocks.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::bench::stage::Stage;
 
-/// The conditions for all contestants, on the disk and the network of the stage.
+/// The conditions for all systems, on the disk and the network of the stage.
 pub(crate) fn words(stage: &Stage, rounds: u32) -> String {
     let dir = stage.dir();
     let network = stage.network.words();
@@ -39,7 +39,7 @@ fn disk_of(mounts: &str, dir: &Path) -> Option<String> {
         let kind = words.next()?;
         dir.starts_with(&point).then(|| (point.len(), device.to_owned(), kind.to_owned()))
     });
-    // Of two file systems at the same place, the later hides the earlier.
+    // Of two file systems at the same path, the later hides the earlier.
     let (_, device, kind) = mounts.max_by_key(|(length, ..)| *length)?;
     let free = if kind == "tmpfs" { ", where syncs cost nothing" } else { "" };
     Some(format!("{kind} ({device}{free})"))

@@ -13,7 +13,7 @@ pub(crate) struct Cell {
     pub(crate) clients: u32,
 }
 
-/// Each cell has fresh servers of all contestants, a warm-up, and rounds that measure every contestant once.
+/// Each cell has fresh servers of all systems, a warm-up, and rounds that measure every system once.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) cells: Vec<Cell>,
@@ -44,7 +44,7 @@ impl Plan {
         cell * u32::try_from(cells).unwrap_or(u32::MAX)
     }
 
-    /// Records that a cell with measurements of `seconds` took `time`. On a slow disk, the last answers for large
+    /// Records that a cell with measurements of `seconds` took `time`. On a slow disk, the last responses for large
     /// blocks take long.
     pub(crate) fn took(&mut self, seconds: u64, time: Duration) {
         let planned = self.time(1, seconds) - self.lag;
@@ -78,10 +78,10 @@ impl fmt::Display for Cell {
 /// The approximate time to start and end the servers of a cell.
 const START_TIME: Duration = Duration::from_secs(4);
 
-/// The approximate time for a contestant's warm-up: the election of a leader, and a second of puts.
+/// The approximate time for a system's warm-up: the election of a leader, and a second of puts.
 const WARM_UP_TIME: Duration = Duration::from_secs(2);
 
-/// The approximate time to connect before a measurement, and for the last answers and writes afterwards.
+/// The approximate time to connect before a measurement, and for the last responses and writes afterwards.
 const AROUND_TIME: Duration = Duration::from_millis(1_300);
 
 /// The approximate time to put the blocks for gets or deletes.

@@ -1,4 +1,4 @@
-//! All cells at a glance: a bar for each contestant, the longest for the fastest in the cell.
+//! All cells at a glance: a bar for each system, the longest for the fastest in the cell.
 
 use core::fmt::Write as _;
 

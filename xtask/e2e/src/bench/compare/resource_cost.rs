@@ -17,7 +17,7 @@ use crate::bench::process_table;
 pub(crate) struct Counters {
     cpu_seconds: f64,
     written_bytes: u64,
-    /// `None` if the folder is on no block device.
+    /// `None` if the directory is on no block device.
     device_bytes: Option<u64>,
     /// `None` if Linux doesn't count the flushes of the disk.
     flushes: Option<u64>,
@@ -84,7 +84,7 @@ impl Counters {
             }
             seen = now;
         }
-        // Unsynced pages would otherwise reach the device during the next contestant's turn.
+        // Unsynced pages would otherwise reach the device during the next system's turn.
         process::capture(Command::new("sync").arg("-f").arg(dir))?;
         Self::read(ids, dir)
     }
@@ -127,7 +127,7 @@ fn network_bytes(text: &str) -> Option<u64> {
     hosts.or_else(|| count("lo:", 0))
 }
 
-/// The places among a disk's counters, see Linux' `Documentation/block/stat.rst`.
+/// The columns in a disk's counters, see Linux' `Documentation/block/stat.rst`.
 const FLUSHES_COLUMN: usize = 15;
 const SECTORS_COLUMN: usize = 6;
 

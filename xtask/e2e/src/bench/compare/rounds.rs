@@ -1,4 +1,4 @@
-//! The contestants of a cell, started together and measured in turn.
+//! The systems of a cell, started together and measured in turn.
 
 use std::fs;
 use std::path::Path;
@@ -19,23 +19,23 @@ use crate::bench::compare::system_under_test::{Servers, SystemUnderTest};
 use crate::bench::kind::Kind;
 use crate::bench::stage::{PutLoad, Stage};
 
-/// The remaining contestants. All servers run while a single contestant is measured, but the others are idle.
+/// The remaining systems. All servers run while a single system is measured, but the others are idle.
 #[derive(Debug)]
 pub(crate) struct Rounds<'a> {
     stage: &'a mut Stage,
     cell: Cell,
     /// The deadline for all measurements.
     end: Instant,
-    /// The contestants in the order of the next round, with their places in the tables.
+    /// The systems in the order of the next round, with their indices in the tables.
     entrants: Vec<(usize, Box<dyn Servers>, Score)>,
     /// How many rounds have begun.
     count: usize,
-    /// The contestants that dropped out, with the reasons.
+    /// The systems that dropped out, with the reasons.
     failed: Vec<String>,
 }
 
 impl<'a> Rounds<'a> {
-    /// Starts all contestants and warms them up for a second.
+    /// Starts all systems and warms them up for a second.
     pub(crate) fn begin(
         stage: &'a mut Stage,
         systems: &[&dyn SystemUnderTest],
@@ -63,37 +63,37 @@ impl<'a> Rounds<'a> {
         Ok(rounds)
     }
 
-    /// Puts so many small blocks into each contestant.
+    /// Puts so many small blocks into each system.
     pub(crate) fn fill(&mut self, blocks: u64) {
         let dir = self.stage.dir().join(DIRECTORY);
         self.each(|stage, started, _| fill(stage, started, &dir, blocks));
     }
 
-    /// Goes on with the same servers in another cell.
+    /// Continues with the same servers in another cell.
     pub(crate) fn move_to(&mut self, cell: Cell) {
         self.cell = cell;
     }
 
-    /// Takes the scores so far, and the contestants that dropped out.
+    /// Takes the scores so far, and the systems that dropped out.
     pub(crate) fn take_scores(&mut self) -> (Vec<Score>, Vec<String>) {
         self.entrants.sort_by_key(|(index, ..)| *index);
         let scores = self.entrants.iter_mut().map(|(.., score)| std::mem::replace(score, Score::of(&score.name)));
         (scores.collect(), std::mem::take(&mut self.failed))
     }
 
-    /// Measures each contestant once, for `seconds`.
+    /// Measures each system once, for `seconds`.
     pub(crate) fn measure(&mut self, seconds: u64) {
         let cell = self.cell;
         let end = self.end;
         self.count += 1;
         let steps = self.count;
         let dir = self.stage.dir().join(DIRECTORY);
-        // The order changes, so that no contestant always suffers from the late disk writes of the same predecessor.
+        // The order changes, so that no system always suffers from the late disk writes of the same predecessor.
         if !self.entrants.is_empty() {
             self.entrants.rotate_left(1);
         }
         self.each(|stage, started, score| {
-            // A follower costs a lone client more hops than the leader, so an election must not choose the role.
+            // A follower costs a single client more hops than the leader, so an election must not choose the role.
             if cell.clients < MEMBERS {
                 started.seat_client(steps)?;
             }
@@ -103,7 +103,7 @@ impl<'a> Rounds<'a> {
         });
     }
 
-    /// Ends the servers and removes their files. Returns the scores, and the contestants that dropped out.
+    /// Ends the servers and removes their files. Returns the scores, and the systems that dropped out.
     pub(crate) fn end(mut self) -> Result<(Vec<Score>, Vec<String>)> {
         let scores = self.take_scores();
         self.entrants.clear();
@@ -112,8 +112,7 @@ impl<'a> Rounds<'a> {
         Ok(scores)
     }
 
-    /// Calls `act` for each contestant in turn. After a failure a contestant is out, with all its measurements in the
-    /// cell.
+    /// Calls `act` for each system in turn. After a failure a system is out, with all its measurements in the cell.
     fn each(&mut self, mut act: impl FnMut(&mut Stage, &mut dyn Servers, &mut Score) -> Result<()>) {
         let Self { stage, cell, entrants, failed, .. } = self;
         entrants.retain_mut(|(_, started, score)| match act(stage, started.as_mut(), score) {
@@ -192,5 +191,5 @@ const PREMADE_BYTES_PER_SECOND: u64 = 250 << 20;
 /// The most bytes that a measurement may put, however fast the disk.
 pub(crate) const BYTES_MAX: u64 = 1 << 30;
 
-/// How long a contestant may take until it accepts puts.
+/// How long a system may take until it accepts puts.
 const START_TIME_MAX: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! The results of a contestant in a cell, round by round.
+//! The results of a system in a cell, round by round.
 
 use core::fmt::Write as _;
 
@@ -14,7 +14,7 @@ use crate::bench::samples::{Samples, Spread};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Compared {
     pub(crate) rows: Vec<Row>,
-    /// The contestants and cells without a result, with the reasons.
+    /// The systems and cells without a result, with the reasons.
     pub(crate) failed: Vec<String>,
 }
 
@@ -42,7 +42,7 @@ impl Score {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
-    /// Adds a round. A round without an answered operation is an error.
+    /// Adds a round. A round without a completed operation is an error.
     pub(crate) fn add(&mut self, Round { events, before, after }: &Round) -> Result<()> {
         let value = |wanted: &str| {
             events.iter().find_map(|event| match event {

@@ -1,6 +1,6 @@
 //! The interface of the systems in a comparison.
 //!
-//! A new system needs a file in this folder, and a line in the list of contestants.
+//! A new system needs a file in this directory, and a line in the list of systems.
 
 use core::fmt::Debug;
 use std::ffi::OsString;
@@ -27,6 +27,6 @@ pub(crate) trait Servers: Debug {
     /// The servers' processes.
     fn processes(&self) -> Vec<u32>;
 
-    /// Directs the first client to the member that comes `steps` places after the leader, in a circle.
+    /// Directs the first client to the member that comes `steps` positions after the leader, in a circle.
     fn seat_client(&mut self, steps: usize) -> Result<()>;
 }

@@ -39,13 +39,13 @@ impl Rig {
         SingleNode::at(&self.stage.programs.blockraft, self.stage.dir().join("second"), &self.server.proxy)
     }
 
-    /// Starts the node with the smallest room, and attaches the bucket.
+    /// Starts the node with the smallest local capacity, and attaches the bucket.
     pub(crate) fn attached(&self) -> Result<Daemon> {
         let node = self.single_node.serve(Some(LOCAL_MIB_MIN))?;
         self.single_node.tenant.attach().map(|()| node)
     }
 
-    /// Pushes all leaves off the disk of that node, and restarts it with room for three times `mib`.
+    /// Pushes all leaves off the disk of that node, and restarts it with capacity for three times `mib`.
     pub(crate) fn cool(&self, node: Daemon, mib: u64) -> Result<Daemon> {
         self.single_node.tenant.add(&self.content, BALLAST..BALLAST + blocks(LOCAL_MIB_MIN))?;
         checkpoint(&self.single_node)?;

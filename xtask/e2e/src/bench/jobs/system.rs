@@ -62,7 +62,7 @@ impl System {
         }
     }
 
-    /// Calls a command without the start of a client program, and returns the length of the answer.
+    /// Calls a command without the start of a client program, and returns the length of the response.
     pub(crate) fn call(&self, command: &str) -> Result<u64> {
         let mut stream = connect(self.api, LOAD_TIME_MAX)?;
         let request = format!("POST /api/v0/{command} HTTP/1.0 | Content-Length: 0");

@@ -1,4 +1,4 @@
-//! The place of a line in the cluster.
+//! The location of a slow link in the cluster.
 
 use clap::ValueEnum;
 

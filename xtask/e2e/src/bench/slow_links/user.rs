@@ -13,7 +13,7 @@ use xtask::process;
 
 use crate::bench::slow_links::passage::Trip;
 
-/// A user's client folder, with a folder for the transferred files.
+/// A user's client credentials directory, with a directory for the transferred files.
 #[derive(Debug)]
 pub(crate) struct User {
     blockraft: PathBuf,
@@ -28,7 +28,7 @@ pub(crate) struct Blocks {
 }
 
 impl User {
-    /// Copies a client folder, and replaces the addresses of the members by `addresses`, in order.
+    /// Copies a client directory, and replaces the addresses of the members by `addresses`, in order.
     pub(crate) fn new(programs: &Programs, dir: &Path, client: &Path, addresses: &[SocketAddr]) -> Result<Self> {
         let user = Self { blockraft: programs.blockraft.clone(), dir: dir.to_owned() };
         let copy = user.client();
@@ -121,7 +121,7 @@ impl Blocks {
     }
 }
 
-/// The addresses of the members in a client folder, in order.
+/// The addresses of the members in a client directory, in order.
 pub(crate) fn told_addresses(client: &Path) -> Result<Vec<SocketAddr>> {
     let text = fs::read_to_string(client.join(FILE)).context("can't read a client folder")?;
     let file: toml::Table = text.parse().context("can't understand a client folder")?;

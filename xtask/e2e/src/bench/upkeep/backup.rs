@@ -16,7 +16,7 @@ use crate::bench::row::Row;
 use crate::bench::stage::{CAR, START_TIME_MAX, Stage};
 use crate::bench::timed::seconds_and_mib;
 
-/// A graph, with the number of leaves.
+/// A DAG, with the number of leaves.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Dag {
     /// A file in blocks of 256 KiB.
@@ -98,7 +98,7 @@ fn restore(stage: &Stage, root: &str) -> Result<()> {
     Ok(fs::remove_file(again)?)
 }
 
-/// A running lone node with default settings.
+/// A running single node with default settings.
 fn single_node(stage: &Stage, name: &str) -> Result<Members> {
     let mut members = Members::form(&stage.programs, &stage.dir().join(name), 1, Lifetime::Ours)?;
     members.settings("")?;

@@ -1,4 +1,4 @@
-//! A lone node beside Kubo's sweep: each announces the blocks of a file in a distant DHT with frozen servers.
+//! A single node beside Kubo's sweep: each announces the blocks of a file in a distant DHT with frozen servers.
 
 use std::fs;
 use std::path::Path;
@@ -98,7 +98,7 @@ fn one_run(plan: &Plan<'_>, dir: &Path, size: Size, side: Side, delay: Duration)
 }
 
 struct Dht<'a> {
-    /// Has the repositories, by place.
+    /// Has the repositories, by index.
     dir: &'a Path,
     servers: Vec<Peer>,
 }
@@ -140,7 +140,7 @@ impl Dht<'_> {
     }
 
     /// Waits until all records are stored, or no more come. Returns when the last was seen, and how many are lacking.
-    /// Watches one server at a time, which leaves the processors to the contestant.
+    /// Watches one server at a time, which leaves the processors to the system.
     fn until_stored(&self, records: Vec<Records>) -> Result<(Instant, usize)> {
         let mut last = Instant::now();
         let mut lost = 0;

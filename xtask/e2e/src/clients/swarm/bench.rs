@@ -1,4 +1,4 @@
-//! A lone node beside a second Kubo: each fetches a file from a Kubo, and serves the file to a fresh Kubo.
+//! A single node beside a second Kubo: each fetches a file from a Kubo, and serves the file to a fresh Kubo.
 
 use std::fs;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! A second `blockraft add --cache` of a folder reads only the changed file.
+//! A second `blockraft add --cache` of a directory reads only the changed file.
 
 use std::fs;
 use std::process::Command;

@@ -20,7 +20,7 @@ pub(crate) fn file(peer: &Peer, dir: &Path, mib: u32, options: &[&str]) -> Resul
     Ok(cid)
 }
 
-/// Adds a sharded folder of random files with the names 0, 1, 2 and so on, without a pin.
+/// Adds a sharded directory of random files with the names 0, 1, 2 and so on, without a pin.
 pub(crate) fn sharded_dir(peer: &Peer, dir: &Path, files: u32) -> Result<String> {
     let path = dir.join("folder");
     fs::create_dir(&path)?;

@@ -20,7 +20,7 @@ use crate::clients::swarm::plan::{Control, Plan};
 pub(crate) struct SwarmFixture {
     pub(crate) members: Members,
     pub(crate) bootstrap: Peer,
-    /// The RPCs of the nodes, by place.
+    /// The RPCs of the nodes, by index.
     pub(crate) nodes: Vec<Rpc>,
     /// The nodes' addresses for peers, each with the peer id.
     pub(crate) addresses: Vec<String>,

@@ -1,4 +1,4 @@
-//! A lone node with Kubo: closed networks, the manual's example, bad origins, WebSocket, and delegated routing.
+//! A single node with Kubo: private networks, the manual's example, bad origins, WebSocket, and delegated routing.
 
 use std::fs;
 use std::time::Duration;
@@ -60,7 +60,7 @@ fn among_bad_origins(plan: &Plan<'_>, node: &SingleNode, good: &Peer, bad_peers:
     for shard in fs::read_dir(repository.join("blocks"))? {
         for block in fs::read_dir(shard?.path()).into_iter().flatten() {
             let path = block?.path();
-            // The root stays sound, so that the liar becomes a source.
+            // The root stays intact, so that the liar becomes a source.
             if fs::metadata(&path)?.len() > 100_000 {
                 fs::write(path, content::random(100_000)?)?;
             }

@@ -157,7 +157,7 @@ fn configure(config: &mut Value, role: Role) {
     config["HTTPRetrieval"]["Enabled"] = json!(false);
     config["Provide"]["Enabled"] = json!(role == Role::Provider);
     config["Provide"]["Strategy"] = json!("roots");
-    // A folder of a few hundred files is sharded too.
+    // A directory of a few hundred files is sharded too.
     config["Import"]["UnixFSHAMTDirectorySizeThreshold"] = json!("4KiB");
     if has_dht {
         // `LocalPeers` alone crashes Kubo 0.40.1.

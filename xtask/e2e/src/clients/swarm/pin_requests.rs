@@ -1,4 +1,4 @@
-//! Orders at a node's pinning service, and their status.
+//! Pin requests at a node's pinning service, and their status.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ pub(crate) fn remote_add(peer: &Peer, node: Rpc, cid: &str, options: &[&str]) ->
     peer.ipfs(&[&["pin", "remote", "add", "--service", &service, "--name", &name], options, &[cid]].concat()).map(drop)
 }
 
-/// Orders a shared pin without waiting for its blocks.
+/// Requests a shared pin without waiting for its blocks.
 pub(crate) fn request_pin(node: Rpc, cid: &str, origins: &[String]) -> Result<()> {
     let pin = json!({ "cid": cid, "name": format!("public/{cid}"), "origins": origins });
     request(node, "POST /pins", &pin.to_string()).map(drop)

@@ -1,4 +1,5 @@
-//! Pins fetch from every kind of source, under continuous collection and through the death of the fetching node.
+//! Pins fetch from every kind of source, under continuous garbage collection and through the death of the fetching
+//! node.
 
 use anyhow::{Context, Result, ensure};
 use xtask::live::wait;
@@ -17,7 +18,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let settings = format!("swarm_gateways = \"http://{}\"\n{GC_SETTINGS}", gateway.gateway());
     let mut fixture = SwarmFixture::open(plan, LOOPBACK, &settings)?;
     let mut shelf = Shelf::default();
-    // The origin has no DHT, so only the addresses in an order lead there.
+    // The origin has no DHT, so only the addresses in a pin request lead there.
     let origin = fixture.peer(Role::Direct)?;
     from_origin(plan, &fixture, &origin, &mut shelf, steps)?;
 

@@ -1,4 +1,4 @@
-//! What a run in the swarm checks, at which sizes, and with which planted fault.
+//! What a run in the swarm checks, at which sizes, and with which injected fault.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -56,7 +56,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     fixture.close()
 }
 
-/// Each node has its HTTP ports and one for the other nodes, also after an order with an origin.
+/// Each node has its HTTP ports and one for the other nodes, also after a pin request with an origin.
 fn by_default(plan: &Plan<'_>, kubo: &Peer) -> Result<()> {
     let members = Members::open_each(plan.programs, &plan.dir.join("default"), NODES, |spare| {
         let listening = format!("swarm_fetch = true\nswarm_listen = \"{spare}\"\n");

@@ -15,7 +15,7 @@ use crate::clients::swarm::steps::Steps;
 pub(crate) struct Shelf {
     /// Roots, with the digests of their CAR files.
     roots: Vec<Item>,
-    /// A file inside a folder, with the digest of its bytes.
+    /// A file inside a directory, with the digest of its bytes.
     file: Option<Item>,
     /// Roots that are small files, with the digests of their bytes.
     small: Vec<Item>,
@@ -50,7 +50,7 @@ impl Item {
         Ok(Self { cid: cid.to_owned(), digest: peer.digest(&format!("{command} {cid}"))? })
     }
 
-    /// Lets `reader` find and fetch the graph, and compares what `command` prints.
+    /// Lets `reader` find and fetch the DAG, and compares what `command` prints.
     fn compare(&self, plan: &Plan<'_>, reader: &Peer, command: &str) -> Result<()> {
         let limit = plan.timeout();
         reader.ipfs(&["pin", "add", &format!("--timeout={}s", limit.as_secs()), &self.cid])?;

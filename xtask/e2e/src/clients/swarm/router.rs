@@ -59,6 +59,6 @@ fn respond(mut client: &TcpStream, list: &str) -> io::Result<()> {
     };
     write!(client, "HTTP/1.1 {status} \r\nContent-Type: application/{kind}\r\nConnection: close\r\n")?;
     write!(client, "Content-Length: {}\r\n\r\n{body}", body.len())?;
-    // Unread bytes would reset the connection before the client has the answer.
+    // Unread bytes would reset the connection before the client has the response.
     io::copy(&mut client, &mut io::sink()).map(drop)
 }

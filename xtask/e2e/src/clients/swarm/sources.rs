@@ -1,4 +1,4 @@
-//! A lone node fetches a file from a fast peer, and from that peer beside a slow one.
+//! A single node fetches a file from a fast peer, and from that peer beside a slow one.
 
 use std::fs;
 use std::time::{Duration, Instant};

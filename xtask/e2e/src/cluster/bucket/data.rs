@@ -151,7 +151,7 @@ impl Data {
         self.put(fresh.take(half))
     }
 
-    /// Runs `command` for the CIDs, and expects the same answer for all.
+    /// Runs `command` for the CIDs, and expects the same response for all.
     fn tell(&self, command: &str, cids: &[String], response: &str) -> Result<()> {
         for cids in cids.chunks(CIDS_PER_COMMAND) {
             let output = self.tenant.command(command).args(cids).output().context("can't start blockraft")?;

@@ -1,4 +1,4 @@
-//! Watches the bytes in the nodes' folders of segments.
+//! Watches the bytes in the nodes' directories of segments.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use xtask::live::wait;
 
-/// The most bytes of a folder at any sample. The samples end when dropped.
+/// The most bytes of a directory at any sample. The samples end when dropped.
 pub(crate) struct Peak(Arc<AtomicU64>);
 
 impl Peak {

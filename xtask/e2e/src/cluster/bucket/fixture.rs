@@ -52,7 +52,7 @@ impl BucketFixture<'_> {
         self.members.start(index)
     }
 
-    /// Ends a stage: prints the figures, and fails if a node has ended or was over the bound.
+    /// Ends a stage: prints the figures, and fails if a node has ended or was over the limit.
     pub(crate) fn passed(&mut self, figures: &str) -> Result<()> {
         println!("{:>10}  {figures}", number_format::time(self.begun.elapsed()));
         let fallen = self.members.fallen();
@@ -66,7 +66,7 @@ impl BucketFixture<'_> {
         }
     }
 
-    /// Waits until the cluster's folder has stayed the same for longer than the delay of removal.
+    /// Waits until the cluster's prefix has stayed the same for longer than the delay of removal.
     pub(crate) fn rest(&self) -> Result<Listing> {
         self.data.tenant.drain()?;
         let dir = self.data.tenant.prefix()?;
@@ -92,7 +92,7 @@ pub(crate) fn mib(bytes: u64) -> String {
 /// How long a cluster may take to elect a leader, or a node to catch up.
 pub(crate) const LEVEL_TIME_MAX: Duration = Duration::from_secs(180);
 
-/// The folder of the segments in a data directory.
+/// The directory of the segments in a data directory.
 const SEGMENTS: &str = "blocks";
 const REMOVAL_SECONDS: u64 = 2;
 const REST_TIME_MAX: Duration = Duration::from_secs(300);

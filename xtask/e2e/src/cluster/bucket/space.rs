@@ -8,8 +8,8 @@ use crate::cluster::bucket::check::Check;
 use crate::cluster::bucket::fixture::{BucketFixture, mib};
 use crate::s3::content::BLOCK_BYTES;
 
-/// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects of the cluster's
-/// folder count against the blocks that are live or in a checkpoint with a manifest. A block counts once.
+/// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects under the
+/// cluster's prefix count against the blocks that are live or in a checkpoint with a manifest. A block counts once.
 pub(crate) fn check(fixture: &mut BucketFixture<'_>) -> Result<()> {
     let manifests = format!("{}/manifests", fixture.data.tenant.prefix()?);
     let mut checkpoints = BTreeMap::<String, Vec<u64>>::new();

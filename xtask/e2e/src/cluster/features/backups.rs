@@ -38,5 +38,5 @@ fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
 }
 
 const NAME: &str = "backups";
-/// Relative to the client folder.
+/// Relative to the client directory.
 const TARGET: &str = "../backups";

@@ -62,7 +62,7 @@ fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
     })
 }
 
-/// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
+/// Ends the cluster, and checks what the bucket has: an earlier state, and the last one.
 fn finish(run_state: &RunState, members: &mut Members) -> Result<()> {
     run_state.any()?.cli("config set bucket_restore_period_seconds 3600")?;
     let mut point = None;

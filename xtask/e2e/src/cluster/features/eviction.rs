@@ -61,7 +61,7 @@ fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {
     first(at.cli("bucket status")?)["traffic"][counter].as_u64().context("the status lacks a counter")
 }
 
-/// Just above 5/8 of the smallest room.
+/// Just above 5/8 of the smallest local capacity.
 const BALLAST_MIB: u8 = 162;
 const UNREAD_LEAVES: u64 = 32;
 const PUTS_AT_ONCE: usize = 6;

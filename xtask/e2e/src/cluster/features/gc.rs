@@ -1,4 +1,4 @@
-//! Continuous collection, and `repo/gc` beside it.
+//! Continuous garbage collection, and `repo/gc` beside it.
 
 use std::time::Duration;
 
@@ -30,7 +30,8 @@ fn collect(case: &mut Case<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Ends the imports and pins of broken requests. Otherwise they would hold collection back from the first fault on.
+/// Ends the imports and pins of broken requests. Otherwise they would hold garbage collection back from the first fault
+/// on.
 fn clear_the_way(case: &mut Case<'_>) -> Result<()> {
     let run_state = case.run_state;
     for import in case.ask("imports ls", |at| at.cli("imports ls"))? {

@@ -1,4 +1,4 @@
-//! The mutable folders: all clients change the same two folders, through all nodes.
+//! MFS: all clients change the same two directories, through all nodes.
 
 use anyhow::Result;
 
@@ -80,7 +80,7 @@ fn call(case: &mut Case<'_>, command: &str, state: &[&Fact]) -> Result<()> {
     case.change(command, state, |at| at.rpc(command)).map(drop)
 }
 
-/// Reads of the folders are linearizable, so the node isn't asked to catch up.
+/// MFS reads are linearizable, so the node isn't asked to catch up.
 fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
     let mut facts = Facts::new();
     for dir in DIRECTORIES {

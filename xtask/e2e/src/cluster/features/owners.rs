@@ -46,7 +46,7 @@ fn apart(case: &mut Case<'_>) -> Result<()> {
     let unpin = format!("pin/rm?arg={}", dag.root);
     ensure!(unless(&["not pinned"], bob.call(case, &unpin))?.is_none(), "a foreign pin was removed");
     ensure!(bob.send(case, 200, "GET /pins", "")?["count"] == 0 && !bob.has_pins(case)?, "foreign pins are listed");
-    // Collection has to end this charge.
+    // Garbage collection has to end this charge.
     bob.add(case, "block/put", name.as_bytes(), &[&plain, &ordered])?;
     bob.change(case, &format!("pin/add?arg={}&name={name}", dag.root), &[&plain, &ordered, &twin])?;
     ann.change(case, &unpin, &[&twin])?;
@@ -71,7 +71,7 @@ fn expiring(case: &mut Case<'_>) -> Result<()> {
     case.reach(&[&lasting])
 }
 
-/// Room comes with a higher quota, and returns after an unpin.
+/// A higher quota gives more space, and an unpin frees space again.
 fn limited(case: &mut Case<'_>) -> Result<()> {
     let ann = User::new(case, "ann", "")?;
     let files = [0, 1, 2].map(|number| Dag::leaf(format!("{number}{:999}", case.name)));
@@ -197,7 +197,7 @@ fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
         .try_for_each(|at| recount(run_state, at, facts).with_context(|| format!("node {}", at.node)))
 }
 
-/// Compares each usage with the sizes of the clients' own graphs, of which each counts once per owner. All garbage is
+/// Compares each usage with the sizes of the clients' own DAGs, of which each counts once per owner. All garbage is
 /// collected, so only a broken upload may still be charged.
 fn recount(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
     let owners = at.cli("owner ls")?;

@@ -1,4 +1,4 @@
-//! The pinning service: orders, replacements, and orders whose blocks come late or never.
+//! The pinning service: pin requests, replacements, and pin requests whose blocks come late or never.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -85,7 +85,7 @@ fn check(run_state: &RunState, facts: &Facts) -> Result<()> {
     Ok(())
 }
 
-/// The path and the fact of a new, complete order.
+/// The path and the fact of a new, complete pin request.
 fn pinned(case: &mut Case<'_>) -> Result<(String, Fact)> {
     let dag = case.dag("old");
     let fact = case.pin(&dag, &case.name);
@@ -104,7 +104,7 @@ fn request_pin(case: &mut Case<'_>, path: &str, dag: &Dag) -> Result<String> {
     Ok(format!("/pins/{}", text(&serde_json::from_slice::<Value>(&told)?["requestid"])))
 }
 
-/// Supplies missing blocks until the order is pinned. A size that isn't provisional must be exact.
+/// Supplies missing blocks until the request is pinned. A size that isn't provisional must be exact.
 fn complete(case: &mut Case<'_>, path: &str, dag: &Dag) -> Result<()> {
     let lengths: BTreeMap<_, _> = dag.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
     let size = [lengths.len(), lengths.values().sum()].map(|number| number.to_string());

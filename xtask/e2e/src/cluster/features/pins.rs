@@ -52,7 +52,7 @@ fn over_rpc(case: &mut Case<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A pinned graph can be read, and none of its blocks can be removed.
+/// A pinned DAG can be read, and none of its blocks can be removed.
 fn protected(case: &mut Case<'_>, dag: &Dag) -> Result<()> {
     let block = dag.blocks.keys().nth(case.rng.below(dag.blocks.len() as u64) as usize).unwrap_or(&dag.root);
     let removed = case.ask("block/rm", |at| at.rpc(&format!("block/rm?arg={block}")));

@@ -57,7 +57,7 @@ pub(crate) fn behind(group: &mut Group) -> Result<String> {
     Ok(format!("member 3 missed {LOG_MIB} MiB and a compaction, and caught up by a snapshot"))
 }
 
-/// The founder restarts with its first command line, and its log has no change of members any more.
+/// The initial member restarts with its first command line, and its log has no membership change any more.
 pub(crate) fn split(group: &mut Group) -> Result<String> {
     let links = group.links_of(1);
     group[1].kill();
@@ -151,7 +151,7 @@ pub(crate) fn join(group: &mut Group, mib: u64) -> Result<String> {
     check_values(&group[5], mib).map(|()| seen)
 }
 
-/// Sends `line`, whose answer stays open.
+/// Sends `line`, whose response stays pending.
 fn check_waits(member: &Member, line: &str) -> Result<()> {
     member.ask("stats")?;
     member.send(line)?;

@@ -1,8 +1,9 @@
 //! Decides whether the history of one key is linearizable.
 //!
-//! No search is needed: each value is written once, and a write returns the value before it. So the answers link the
-//! operations into chains, which begin at the empty key or at a write without an answer. No other operation fits between
-//! those of a chain. An order exists if each chain agrees with time, and no two chains each have to precede the other.
+//! No search is needed: each value is written once, and a write returns the value before it. So the responses link the
+//! operations into chains, which begin at the empty key or at a write without a response. No other operation fits
+//! between those of a chain. An order exists if each chain agrees with time, and no two chains each have to precede the
+//! other.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +13,10 @@ use anyhow::{Result, ensure};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Operation {
     pub(crate) invoked: u64,
-    /// `u64::MAX` without an answer.
+    /// `u64::MAX` without a response.
     pub(crate) returned: u64,
     pub(crate) written: Option<u64>,
-    /// The value that was read or replaced; `None` without an answer.
+    /// The value that was read or replaced; `None` without a response.
     pub(crate) found: Option<u64>,
 }
 

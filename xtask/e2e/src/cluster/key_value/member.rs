@@ -1,4 +1,4 @@
-//! A process of the example, which answers each line with a line.
+//! A process of the example, which responds to each line with a line.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
@@ -63,7 +63,7 @@ impl Member {
         self.next_response()
     }
 
-    /// Fails unless the answer begins with `expected`.
+    /// Fails unless the response begins with `expected`.
     pub(crate) fn check(&self, line: &str, expected: &str) -> Result<()> {
         let response = self.ask(line)?;
         let log = self.log.display();
@@ -71,7 +71,7 @@ impl Member {
         Ok(())
     }
 
-    /// Numbers from one answer to `stats`.
+    /// Numbers from one response to `stats`.
     pub(crate) fn stats<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N]> {
         let stats = self.ask("stats")?;
         let mut numbers = [0; N];

@@ -34,8 +34,9 @@ pub(crate) fn check(history: &[Operation]) -> Result<()> {
     Ok(())
 }
 
-/// From the value and the open operations that have taken effect, to the fewest unanswered deletes and puts that explain
-/// them. Deletes and puts that change the value alternate, so both numbers have their minimum in the same order.
+/// From the value and the open operations that have taken effect, to the fewest deletes and puts without a response
+/// that explain them. Deletes and puts that change the value alternate, so both numbers have their minimum in the same
+/// order.
 type States = BTreeMap<(u64, BTreeSet<usize>), [usize; 2]>;
 
 /// All states that `open` operations and `pending` writes can lead to.

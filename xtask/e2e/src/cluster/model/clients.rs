@@ -94,7 +94,7 @@ impl Workload for Clients {
         }
         let run_state = &*self.run_state;
         let checked = run_state.ready().and_then(|()| {
-            // A healed cluster has to answer every request of every script.
+            // A healed cluster has to respond to every request of every script.
             model_checker::each(&run_state.features, |feature| {
                 feature.scripts.iter().for_each(|script| run_state.play(feature.name, *script));
                 Ok(())
@@ -155,5 +155,5 @@ fn scripts(feature: &Feature) -> Vec<(&'static str, Script)> {
     feature.scripts.iter().map(|script| (feature.name, *script)).collect()
 }
 
-/// How much longer the load goes on while a feature has had no effect, as on a busy machine.
+/// How much longer the load continues while a feature has had no effect, as on a busy machine.
 const OVERTIME_MAX: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Graphs of blocks, made and read without the code under test.
+//! DAGs of blocks, made and read without the code under test.
 
 use std::collections::BTreeMap;
 
@@ -74,7 +74,7 @@ impl Dag {
         Self::leaf(format!("leaf {number};").repeat([1, 70, 3_000][(number % 3) as usize]))
     }
 
-    /// The graph that nodes evict first. Shared graphs have a part of it, and the rest is never put again.
+    /// The DAG that nodes evict first. Shared DAGs have a part of it, and the rest is never put again.
     pub(crate) fn oldest() -> Self {
         Self::above("oldest", &[Self::old(), Self::leaf("cold")])
     }

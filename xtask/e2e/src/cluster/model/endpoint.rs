@@ -43,7 +43,7 @@ impl Endpoint {
         Err(failure(format!("status {}: {}", reply.status, reply.text()), reply.status == 503))
     }
 
-    /// The body of an answer that must have `status`.
+    /// The body of a response that must have `status`.
     pub(crate) fn expect(&self, status: u16, request: &str, body: &[u8]) -> Result<Vec<u8>> {
         let reply = self.http(request, body)?;
         ensure!(reply.status == status, "status {}: {}", reply.status, reply.text().trim());
@@ -53,12 +53,12 @@ impl Endpoint {
         }
     }
 
-    /// Calls a command of the RPC that answers with bytes.
+    /// Calls a command of the RPC that responds with bytes.
     pub(crate) fn read(&self, command: &str) -> Result<Vec<u8>> {
         self.expect(200, &format!("POST /api/v0/{command} | TE: trailers"), &[]).context(command.to_owned())
     }
 
-    /// Calls a command of the RPC that answers with lines of JSON.
+    /// Calls a command of the RPC that responds with lines of JSON.
     pub(crate) fn rpc(&self, command: &str) -> Result<Vec<Value>> {
         lines(&self.read(command)?)
     }
@@ -78,18 +78,18 @@ impl Endpoint {
         Ok(connection)
     }
 
-    /// Stores a graph without a pin.
+    /// Stores a DAG without a pin.
     pub(crate) fn store(&self, dag: &Dag) -> Result<Vec<Value>> {
         self.upload("dag/import?pin-roots=false", &dag.car())
     }
 
-    /// Runs a command that asks this node first, if the client folder names the node.
+    /// Runs a command that asks this node first, if the client directory names the node.
     pub(crate) fn cli(&self, line: &str) -> Result<Vec<Value>> {
         let response = self.run(&format!("{line} --node {}", self.node), &[]);
         unless(&["is not in the client configuration"], response)?.map_or_else(|| self.run(line, &[]), Ok)
     }
 
-    /// Runs `blockraft` in the client folder, with the words of `line` and further arguments.
+    /// Runs `blockraft` in the client directory, with the words of `line` and further arguments.
     pub(crate) fn run(&self, line: &str, arguments: &[&str]) -> Result<Vec<Value>> {
         let mut command = self.tenant.command(line);
         command.args(arguments).arg("--json");
@@ -143,7 +143,7 @@ pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The first line of an answer.
+/// The first line of a response.
 pub(crate) fn first(lines: Vec<Value>) -> Value {
     lines.into_iter().next().unwrap_or_default()
 }
@@ -162,7 +162,7 @@ fn whole(reply: Reply) -> Result<Reply> {
     Ok(reply)
 }
 
-/// The RPC reports some failures within an answer with status 200.
+/// The RPC reports some failures within a response with status 200.
 fn lines(body: &[u8]) -> Result<Vec<Value>> {
     let lines = serde_json::Deserializer::from_slice(body).into_iter().collect::<Result<Vec<Value>, _>>()?;
     let errors = lines

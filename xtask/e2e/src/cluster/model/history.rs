@@ -1,4 +1,4 @@
-//! The model: for each case, the states that the answers so far allow.
+//! The model: for each case, the states that the responses so far allow.
 //!
 //! A case is a short series of requests on keys of its own, and ends at its first unknown outcome. So a late effect
 //! meets no later request, and the allowed states are exactly those before, within and after that request. In a race,
@@ -21,7 +21,7 @@ pub(crate) struct History {
     keys: Keys,
     /// Whether the case may have left an incomplete pin.
     pub(crate) is_open: bool,
-    /// The name, the requests and the answers.
+    /// The name, the requests and the responses.
     pub(crate) account: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The judge of a healed cluster, and of the nodes that are restored from it.
+//! The checker of a healed cluster, and of the nodes that are restored from it.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::cluster::model::pin;
 use crate::cluster::model::run_state::{REFUSED_OWNER, RunState};
 use crate::s3::tenant::Tenant;
 
-/// Judges all nodes, and returns a summary.
+/// Checks all nodes, and returns a summary.
 pub(crate) fn cluster(run_state: &RunState) -> Result<String> {
     let at = &run_state.any()?;
     facts(run_state, at, None)?;
@@ -95,7 +95,7 @@ pub(crate) fn read(run_state: &RunState, at: &Endpoint, facts: &Facts) -> Result
     Ok(())
 }
 
-/// Restores a lone node into the folder `name`, and has it judged. `source` has the arguments that choose the backup.
+/// Restores a single node into the directory `name`, and checks it. `source` has the arguments that choose the backup.
 pub(crate) fn restored(
     run_state: &RunState,
     name: &str,
@@ -142,7 +142,7 @@ pub(crate) fn each_of_race<T: Sync>(clients: &[T], work: impl Fn(&T) -> Result<(
     errors.into_iter().flatten().min_by_key(anyhow::Error::is::<Unavailable>).map_or(Ok(()), Err)
 }
 
-/// Waits until the garbage is gone, and late effects have ended. Continuous collection gets no help.
+/// Waits until the garbage is gone, and late effects have ended. Continuous garbage collection gets no help.
 fn collect(run_state: &RunState, at: &Endpoint) -> Result<Facts> {
     let end = Instant::now() + GC_TIME_MAX;
     let mut before = Facts::new();
@@ -203,7 +203,7 @@ fn some(blocks: &BTreeSet<Cid>) -> String {
 }
 
 const GARBAGE: &str = "garbage stays";
-/// How `repo/gc` says that collection waits.
+/// How `repo/gc` says that garbage collection waits.
 pub(crate) const PAUSED: &[&str] = &["being pinned", "being imported or pinned", "an import is open"];
 
 const EXAMPLES_MAX: usize = 3;

@@ -23,7 +23,7 @@ use crate::cluster::rng::SeededRng;
 use crate::cluster::stage::Apis;
 use crate::s3::tenant::{self, Tenant};
 
-/// A feature's part in workload and judge.
+/// A feature's part in the workload and in the checker.
 #[derive(Debug)]
 pub(crate) struct Feature {
     pub(crate) name: &'static str,
@@ -42,7 +42,7 @@ pub(crate) struct Feature {
     pub(crate) observe: fn(&Endpoint, &Keys) -> Result<Facts>,
     /// The blocks that the feature keeps without a listed pin.
     pub(crate) keeps: fn(&Endpoint) -> Result<BTreeSet<Cid>>,
-    /// A further check, after the cluster has passed the judge with these facts.
+    /// A further check, after the cluster has passed the checker with these facts.
     pub(crate) check: fn(&RunState, &Facts) -> Result<()>,
     /// Runs after all checks, and may end the cluster.
     pub(crate) finish: fn(&RunState, &mut Members) -> Result<()>,
@@ -78,7 +78,7 @@ pub(crate) struct Records {
     pub(crate) dags: BTreeMap<Cid, BTreeSet<Cid>>,
     /// The bytes of those blocks.
     pub(crate) sizes: BTreeMap<String, usize>,
-    /// The owners, each with the length of its upload without an answer.
+    /// The owners, each with the length of its upload without a response.
     pub(crate) owners: BTreeMap<String, usize>,
     /// The beginnings of the requests under way, by case.
     pub(crate) requests: BTreeMap<u64, Instant>,
@@ -115,7 +115,7 @@ pub(crate) const REFUSED_OWNER: &str = "refused";
 /// A key with its value.
 pub(crate) type Fact = (String, String);
 
-/// Ends a case early, and leaves its state to the judge.
+/// Ends a case early, and leaves its state to the checker.
 #[derive(Debug)]
 struct Left;
 
@@ -315,7 +315,8 @@ impl Case<'_> {
         self.reach(state).map(|()| result)
     }
 
-    /// Stores `dag` without a pin, and then sends a request that needs the blocks. Collection may come in between.
+    /// Stores `dag` without a pin, and then sends a request that needs the blocks. Garbage collection may come in
+    /// between.
     pub(crate) fn change_with<T>(
         &mut self,
         dag: &Dag,

@@ -18,7 +18,7 @@ fn the_lanes_of_this_processor_are_correct() {
                 digests
             };
             assert!(!are_correct(lanes.count(), wrong), "{width} of {lanes:?}");
-            // So has a mistake in the blocks that all messages share.
+            // A bug in the blocks that all messages share is detected too.
             let shares = |group: &[&[u8]]| group.len() == width && group.iter().all(|message| message.len() >= 128);
             let wrong = |group: &[&[u8]]| if shares(group) { vec![[0; 32]; width] } else { lanes.of_group(group) };
             assert!(!are_correct(lanes.count(), wrong), "{width} of {lanes:?}");

@@ -1,4 +1,4 @@
-//! The folder of a cluster, which changes while it is read.
+//! A cluster's prefix that changes while it is read.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl ObjectStore for Living {
     }
 }
 
-/// A folder with two checkpoints. Returns the newer one, and the objects that it doesn't need.
+/// A prefix with two checkpoints. Returns the newer one, and the objects that it doesn't need.
 async fn prefix() -> (MemoryObjects, BackupManifest, Vec<String>) {
     let store = MemoryObjects::new();
     let mut cluster = Cluster::with(1..4);

@@ -12,13 +12,13 @@ use crate::dag::dag_cbor;
 use crate::dag::foreign::{ForeignCid, cid_length};
 use crate::dag::value::{DecodeValueError, Value};
 
-/// Reads a CAR file as a value: bytes go in on arrival, header and sections come out.
+/// A CAR decoder without I/O: the caller pushes bytes as they arrive, and takes out the header and the sections.
 ///
 /// Sections come out unverified, so that a caller can hash many at once with
 /// [`verify_sections`](super::verify_sections).
 ///
-/// Memory doesn't grow with the file: the decoder holds the pieces that [`next_item`](Self::next_item) has yet to read, and
-/// an item across pieces. A section within a single piece is a slice of the piece, and keeps the piece alive.
+/// Memory doesn't grow with the file: the decoder holds the pieces that [`next_item`](Self::next_item) has yet to read,
+/// and an item that spans pieces. A section within a single piece is a slice of the piece, and keeps the piece alive.
 ///
 /// ```
 /// use blockraft_blocks::{Block, Codec, HashCode};
@@ -52,7 +52,7 @@ pub struct CarDecoder {
     options: CarOptions,
     input: InputBuffer,
     state: DecoderState,
-    /// Where the sections end: version 2 says so, version 1 goes on to the end of the file.
+    /// The offset at which the sections end in version 2. In version 1 they continue to the end of the file.
     data_end: Option<u64>,
     varint: PartialVarint,
     failed: Option<CarError>,
@@ -65,24 +65,24 @@ pub struct CarOptions {
     pub header_bytes_max: usize,
     /// The longest block in bytes.
     pub block_bytes_max: usize,
-    /// The meaning of zeros behind the last section.
+    /// How zeros after the last section are treated.
     pub padding: CarPadding,
 }
 
-/// The meaning of zeros behind the last section.
+/// How zeros after the last section are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CarPadding {
-    /// A damaged file. The specification asks for an error by default.
+    /// They are an error, which is the specification's default.
     #[default]
     Refused,
-    /// The end: zeros alone may follow. Filecoin pads files to a power of two.
+    /// They end the file, and only further zeros may follow. Filecoin pads files to a power of two.
     Accepted,
 }
 
 /// Output of a [`CarDecoder`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CarItem {
-    /// Comes first, and once.
+    /// The header, which comes first, and only once.
     Header(CarHeader),
     /// A block, as the file has it.
     Section(CarSection),
@@ -102,14 +102,14 @@ pub struct CarHeader {
 pub enum CarVersion {
     /// A header and sections.
     V1,
-    /// Version 1 inside of a frame with an index. The index is skipped.
+    /// A version 1 payload wrapped in a version 2 header, with an index. The index is skipped.
     V2,
 }
 
 /// An unverified block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarSection {
-    /// The name given by the file.
+    /// The CID that the file claims for the block.
     pub cid: Cid,
     /// The bytes given by the file.
     pub bytes: Bytes,
@@ -117,7 +117,7 @@ pub struct CarSection {
     pub offset: u64,
 }
 
-/// An unreadable CAR file, with the place.
+/// An error in a CAR file, with its offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarError {
     /// The byte offset in the file.
@@ -133,7 +133,7 @@ impl fmt::Display for CarError {
 }
 
 impl core::error::Error for CarError {
-    /// The problem is part of the message, so only its own cause follows.
+    /// The problem is already part of the message, so the source is the problem's own cause.
     fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
         self.problem.source()
     }
@@ -143,13 +143,13 @@ impl core::error::Error for CarError {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CarProblem {
-    /// The file ends too early. The offset is the end's.
+    /// The file ends too early. The error's offset is the end of the file.
     #[error("the file ends inside of {inside}; fetch or export the file again")]
     Truncated {
-        /// The part without an end.
+        /// The part that is cut off.
         inside: CarPart,
     },
-    /// A number too large, or not in the shortest form.
+    /// A length is too large, or isn't in the shortest varint form.
     #[error("no valid length of {of}; the file is damaged or no CAR file")]
     Length {
         /// The part with the length.
@@ -186,7 +186,7 @@ pub enum CarProblem {
         /// The version.
         version: i128,
     },
-    /// Version 2 with an impossible place of the data, as unfinished files have.
+    /// The version 2 header gives an impossible range for the data, as in unfinished files.
     #[error("invalid data range ({size} bytes at byte {start}); the file was never finished, so export the file again")]
     Frame {
         /// The announced start of the data.
@@ -199,19 +199,19 @@ pub enum CarProblem {
     SectionTooLong {
         /// The announced length.
         bytes: u64,
-        /// The limit, with room for a CID.
+        /// The limit, including an allowance for the CID.
         bytes_max: usize,
     },
-    /// A section of no bytes, though every section has a CID.
+    /// A section is empty, although every section must have a CID.
     #[error("an empty section; the file is damaged, or has zeros as padding: cut padding off at this byte")]
     EmptySection,
-    /// More than zeros behind padding.
+    /// A nonzero byte follows the padding.
     #[error("non-zero bytes after the padding; the file is damaged")]
     BehindPadding,
-    /// The caller ended the file before the last item came out.
+    /// The caller ended the file before taking the last item.
     #[error("unread items remain; read all items before finishing")]
     Unread,
-    /// A section with a refused CID.
+    /// A section's CID is rejected.
     #[error("the section's CID is refused; leave the block out, or name the block with a common hash function")]
     Cid(#[source] ParseCidError),
 }
@@ -221,17 +221,17 @@ pub enum CarProblem {
 pub enum CarPart {
     /// The header.
     Header,
-    /// The frame of version 2: offsets and lengths.
+    /// The version 2 header, with offsets and lengths.
     Frame,
     /// A section.
     Section,
-    /// Bytes between frame and data.
+    /// The bytes between the version 2 header and the data.
     Gap,
     /// The data of version 2, between two sections.
     Data,
 }
 
-/// The role of the next bytes.
+/// The part of the file that the decoder expects next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DecoderState {
     HeaderLength {
@@ -254,18 +254,18 @@ enum DecoderState {
         length: usize,
     },
     Padding,
-    /// Behind the data of version 2: the index, or any bytes.
+    /// After the data of version 2: the index, or any bytes.
     Behind,
 }
 
-/// The surroundings of a header.
+/// The container in which a header appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HeaderContainer {
     File,
     V2,
 }
 
-/// A varint, perhaps without the last bytes.
+/// A varint whose last bytes may not have arrived yet.
 #[derive(Clone, Copy, Debug, Default)]
 struct PartialVarint {
     number: u64,
@@ -287,8 +287,8 @@ impl CarDecoder {
         }
     }
 
-    /// Takes the next bytes of the file. Call [`next_item`](Self::next_item) until no item comes before
-    /// the next push: unread bytes wait in memory.
+    /// Takes the next bytes of the file. Call [`next_item`](Self::next_item) until it returns `None` before the next
+    /// push, because unread bytes wait in memory.
     pub fn push(&mut self, piece: impl Into<Bytes>) {
         self.input.push(piece.into());
     }
@@ -297,7 +297,7 @@ impl CarDecoder {
     ///
     /// # Errors
     ///
-    /// [`CarError`] with the place in the file. Every later call gives the same error.
+    /// [`CarError`] with the offset in the file. Every later call gives the same error.
     pub fn next_item(&mut self) -> Result<Option<CarItem>, CarError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -309,7 +309,7 @@ impl CarDecoder {
         item
     }
 
-    /// Says that the file ended.
+    /// Signals the end of the file.
     ///
     /// # Errors
     ///
@@ -332,7 +332,7 @@ impl CarDecoder {
         Err(CarError { offset: self.input.end(), problem: CarProblem::Truncated { inside } })
     }
 
-    /// The offset in the file behind all read bytes.
+    /// The offset in the file after all read bytes.
     #[must_use]
     pub const fn offset(&self) -> u64 {
         self.input.offset()
@@ -449,7 +449,7 @@ impl CarDecoder {
         Ok(None)
     }
 
-    /// Refuses a part that goes on behind the data of version 2.
+    /// Rejects a part that extends past the end of the version 2 data.
     fn check_data_end(&self, start: u64, length: u64, inside: CarPart) -> Result<(), CarError> {
         match self.data_end {
             Some(end) if end < self.input.offset() + length => {
@@ -506,7 +506,7 @@ fn read_header(bytes: &[u8]) -> Result<DecodedHeader, CarProblem> {
     Ok(DecodedHeader::V1 { roots: roots.iter().map(root).collect::<Result<_, _>>()? })
 }
 
-/// A CID with data behind.
+/// A CID at the start of a section, followed by the block's bytes.
 struct CidPrefix {
     cid: Cid,
     length: usize,
@@ -526,5 +526,5 @@ fn little_endian(bytes: &[u8], start: usize) -> u64 {
 /// Characteristics of 16 bytes, then the data's start, the data's length and the index's start.
 const FRAME_BYTES: usize = 40;
 
-/// As the multiformats specification has it.
+/// The limit of the multiformats specification.
 const VARINT_BYTES_MAX: u32 = 9;

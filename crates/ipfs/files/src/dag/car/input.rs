@@ -1,15 +1,15 @@
-//! Bytes in pieces of any size, given out in the lengths of a format.
+//! Buffers input that arrives in pieces of any size, and returns it in the lengths that the decoder asks for.
 
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
 
-/// Waiting pieces, and the beginning of an item across pieces.
+/// The unread pieces, and the beginning of an item that spans pieces.
 #[derive(Debug, Default)]
 pub(super) struct InputBuffer {
     pieces: VecDeque<Bytes>,
     begun: BytesMut,
-    /// How many bytes left so far.
+    /// The number of bytes consumed so far.
     offset: u64,
 }
 
@@ -20,12 +20,12 @@ impl InputBuffer {
         }
     }
 
-    /// The offset in the file of the next byte to leave.
+    /// The file offset of the next unread byte.
     pub(super) const fn offset(&self) -> u64 {
         self.offset
     }
 
-    /// The offset in the file behind all arrived bytes.
+    /// The file offset after all bytes received so far.
     pub(super) fn end(&self) -> u64 {
         let waiting: usize = self.pieces.iter().map(Bytes::len).sum();
         self.offset + (self.begun.len() + waiting) as u64
@@ -54,7 +54,7 @@ impl InputBuffer {
                 self.pieces.pop_front();
             }
             if self.begun.is_empty() {
-                // At most the limit of the format, even if the announced bytes never arrive.
+                // The decoder's limits cap this allocation, even if the announced bytes never arrive.
                 self.begun.reserve(length);
             }
             self.begun.extend_from_slice(&part);
@@ -68,7 +68,7 @@ impl InputBuffer {
         self.take(1)?.first().copied()
     }
 
-    /// At most `length` neighbouring bytes, without a copy, or `None` until a byte arrives.
+    /// At most `length` contiguous bytes, without a copy, or `None` until a byte arrives.
     pub(super) fn take_some(&mut self, length: u64) -> Option<Bytes> {
         let piece = self.pieces.front()?.len();
         self.take(usize::try_from(length).unwrap_or(usize::MAX).min(piece))

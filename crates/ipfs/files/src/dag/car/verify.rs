@@ -6,19 +6,19 @@ use thiserror::Error;
 
 use super::decoder::CarSection;
 
-/// A section with other bytes than the CID names.
+/// A section whose bytes don't match its CID.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("byte {offset} of the CAR file: the block doesn't match its CID {cid}; fetch or export the file again")]
 pub struct VerifySectionError {
     /// The offset of the section in the file.
     pub offset: u64,
-    /// The name given by the file.
+    /// The CID that the file claims for the block.
     pub cid: Box<Cid>,
-    /// The real name of the bytes.
+    /// The verification error, with the actual hash of the bytes.
     pub source: VerifyError,
 }
 
-/// Hashes the bytes of all `sections`, many at a time in vector lanes, and gives the blocks in order.
+/// Hashes the bytes of all `sections`, many at a time with SIMD, and returns the blocks in order.
 ///
 /// Sections of identity CIDs are checked and left out: the CID carries the bytes, and no store keeps such blocks.
 ///

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-/// The least length from `from` on at which a chunk of `bytes` may end.
+/// The smallest length, at least `from`, at which a chunk of `bytes` may end.
 pub(super) fn first_cut(bytes: &[u8], from: usize) -> Option<usize> {
     let leaving = bytes.get(from.checked_sub(WINDOW_BYTES)?..)?;
     let (window, entering) = leaving.split_at_checked(WINDOW_BYTES)?;

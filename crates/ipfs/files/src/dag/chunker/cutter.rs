@@ -1,4 +1,4 @@
-//! Chunks of a file, from bytes in pieces of any size.
+//! Splits a file into chunks, from input in pieces of any size.
 
 use std::mem;
 use std::ops::RangeInclusive;
@@ -35,12 +35,12 @@ impl Chunker {
     }
 }
 
-/// Holds the bytes behind the last cut.
+/// Holds the bytes after the last cut.
 #[derive(Clone, Debug)]
 pub(crate) struct ChunkSplitter {
     chunker: Chunker,
     fixed_bytes: usize,
-    /// Always shorter than the longest chunk, and without a place to cut.
+    /// The unfinished chunk. It is always shorter than the longest chunk, and contains no cut point.
     partial: Vec<u8>,
 }
 
@@ -72,7 +72,7 @@ impl ChunkSplitter {
         (self.partial.len() == self.fixed_bytes).then(|| self.rest())
     }
 
-    /// `first_cut` finds the least length of a chunk, from the given one on.
+    /// Content-defined chunking. `first_cut` finds the first cut point at or after a given length.
     fn next_by_content(
         &mut self,
         piece: &mut Bytes,
@@ -81,7 +81,7 @@ impl ChunkSplitter {
         let (min, max) = self.chunker.lengths(self.fixed_bytes).into_inner();
         while !piece.is_empty() {
             let seen = self.partial.len();
-            // Bytes behind the cut are copied in vain, so a step is no longer than a chunk.
+            // Copying bytes after the cut is wasted work, so a step is no longer than a chunk.
             let step = piece.len().min(min).min(max - seen);
             self.partial.extend_from_slice(&piece.slice(..step));
             let is_full = self.partial.len() == max;

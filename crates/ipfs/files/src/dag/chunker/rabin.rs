@@ -14,7 +14,7 @@ pub struct RabinParameters {
 impl RabinParameters {
     /// Lengths in bytes; `None` unless 16 ≤ `min` < `average` < `max`.
     ///
-    /// As in Kubo, `average` is rounded down to a power of two, and is the mean distance of the cuts behind `min`.
+    /// As in Kubo, `average` is rounded down to a power of two, and is the mean distance of the cuts after `min`.
     #[must_use]
     pub const fn new(min: usize, average: usize, max: usize) -> Option<Self> {
         if min >= WINDOW_BYTES && average > min && average < max {
@@ -28,7 +28,7 @@ impl RabinParameters {
         self.min..=self.max
     }
 
-    /// The least length from `from` on at which a chunk of `bytes` may end.
+    /// The smallest length, at least `from`, at which a chunk of `bytes` may end.
     pub(super) fn first_cut(&self, bytes: &[u8], from: usize) -> Option<usize> {
         let leaving = bytes.get(from.checked_sub(WINDOW_BYTES)?..)?;
         let (window, entering) = leaving.split_at_checked(WINDOW_BYTES)?;
@@ -74,7 +74,7 @@ const fn remainders(power: u32) -> [u64; 256] {
     table
 }
 
-/// The share of the window's oldest byte in the fingerprint.
+/// The contribution of the window's oldest byte to the fingerprint.
 static OLDEST: [u64; 256] = remainders(8 * (WINDOW_BYTES as u32 - 1));
 
 /// The remainder of the byte that a shift pushes beyond the degree.

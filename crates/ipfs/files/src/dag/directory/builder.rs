@@ -1,4 +1,4 @@
-//! Blocks of a directory, from entries.
+//! Builds the blocks of a directory from its entries.
 
 use std::collections::BTreeMap;
 
@@ -48,11 +48,11 @@ pub struct BuiltNode {
     pub total_size: u64,
 }
 
-/// A directory without a possible form.
+/// Why a directory can't be built.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum BuildDirectoryError {
-    /// Two names with the same 64-bit hash. Never an accident.
+    /// Two names have the same 64-bit hash, which in practice happens only on purpose.
     #[error("{:?} has the hash of another name in the directory", String::from_utf8_lossy(name))]
     EqualHashes {
         /// A name with the hash.
@@ -67,7 +67,7 @@ impl DirectoryBuilder {
         Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
-    /// A directory without entries, with further choices.
+    /// An empty directory, with the full set of options.
     #[must_use]
     pub const fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
         Self { unixfs_options, metadata: Metadata::NONE, entries: BTreeMap::new() }
@@ -84,7 +84,7 @@ impl DirectoryBuilder {
     ///
     /// # Errors
     ///
-    /// [`UnsafeName`] for names impossible for a file; see [`is_safe_name`].
+    /// [`UnsafeName`] for names that aren't valid file names; see [`is_safe_name`].
     pub fn add(&mut self, entry: Entry) -> Result<Option<Entry>, UnsafeName> {
         let Entry { name, cid, total_size } = entry;
         if !is_safe_name(&name) {
@@ -94,7 +94,7 @@ impl DirectoryBuilder {
         Ok(earlier.map(|(cid, total_size)| Entry { name, cid, total_size }))
     }
 
-    /// Makes the blocks: one, or a trie of shards for a directory above a limit of the recipe.
+    /// Makes the blocks: one, or a trie of shards for a directory above a limit of the options.
     ///
     /// # Errors
     ///
@@ -105,7 +105,8 @@ impl DirectoryBuilder {
         let has_few = unixfs_options.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
         let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
         let measure: usize = entries.iter().map(names_and_cids).sum();
-        // Names and CIDs are a part of the block: alone above the limit, names and CIDs decide under either measure.
+        // Names and CIDs are part of the block, so if they alone exceed the limit, the directory is sharded under
+        // either measure.
         if has_few && measure <= profile.directory_bytes_max {
             let link = |(name, (cid, size)): (&Bytes, &(Cid, u64))| PbLink {
                 name: Some(name.clone()),
@@ -119,7 +120,7 @@ impl DirectoryBuilder {
                 DirectoryMeasure::Block => bytes.len() <= profile.directory_bytes_max,
             };
             if fits {
-                // Sizes may be claims from outside: a sum above 64 bits must not panic.
+                // Sizes may come from untrusted blocks, so a sum above 64 bits must not panic.
                 let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
                 return Ok(BuiltNode::single(&unixfs_options, bytes, below));
             }
@@ -138,7 +139,7 @@ pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
     symlink_with(&UnixFsOptions::new(*profile), target, Metadata::NONE)
 }
 
-/// As [`symlink`], with further choices and a time. As in Kubo, a link has no mode.
+/// As [`symlink`], with more options and a modification time. As in Kubo, a link has no mode.
 #[must_use]
 pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
     let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
@@ -147,7 +148,7 @@ pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, me
 }
 
 impl BuiltNode {
-    /// The entry for a directory above.
+    /// The entry for this node in its parent directory.
     #[must_use]
     pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }

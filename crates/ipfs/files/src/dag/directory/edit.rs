@@ -1,4 +1,4 @@
-//! One changed entry of a directory. In a sharded directory, only the shards on the way to the entry are made anew.
+//! Changes one entry of a directory. In a sharded directory, only the shards on the path to the entry are rebuilt.
 
 use blockraft_blocks::{Block, Cid};
 use bytes::Bytes;
@@ -42,23 +42,23 @@ pub struct DirectoryEdit {
     metadata: Metadata,
     /// The shards from the root down towards the name.
     way: Vec<Shard>,
-    /// The next node on the way; `None` at the end of the way.
+    /// The next node on the path; `None` at its end.
     next: Option<(WantedBlock, ShardPosition)>,
     /// After a removal: the remaining entries so far with their measure, as long as one block can hold them.
     rest: Option<(Listing, Vec<Entry>, usize)>,
 }
 
-/// A directory that can't take a change.
+/// Why a directory can't be changed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum EditDirectoryError {
-    /// The graph is no directory.
+    /// The DAG isn't a valid directory.
     #[error(transparent)]
     Read(#[from] ReadDirectoryError),
-    /// The new name is impossible for a file, or another name in the same block is.
+    /// The new name, or another name in the same block, isn't a valid file name.
     #[error(transparent)]
     Name(#[from] UnsafeName),
-    /// The entries have no possible form.
+    /// No directory can be built from the entries.
     #[error(transparent)]
     Build(#[from] BuildDirectoryError),
 }
@@ -86,7 +86,7 @@ impl DirectoryEdit {
         }
     }
 
-    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    /// Supplies a block. A block that was not requested by the last [`step`](Self::step) is ignored.
     pub fn give(&mut self, block: &Block) {
         if let Some((node, _)) = &mut self.next {
             node.give(block);
@@ -117,7 +117,7 @@ impl DirectoryEdit {
                 self.metadata = metadata;
             }
             match opened {
-                // Of equal names, the first counts.
+                // If a name is repeated, the first entry counts.
                 DecodedDirectory::Plain(links) => {
                     return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready);
                 }
@@ -155,7 +155,8 @@ impl DirectoryEdit {
         }
     }
 
-    /// Hashes spread the entries evenly, so the second shard on the way is a sample. Counting would read many shards.
+    /// Estimates the directory's size, because counting would read many shards. Hashes spread the entries evenly, so
+    /// the second shard on the path is a fair sample.
     fn is_surely_large(&self) -> bool {
         let [root, sample, ..] = self.way.as_slice() else { return false };
         let measure: usize = sample.slots().map(measure_of).sum();
@@ -196,7 +197,7 @@ impl DirectoryEdit {
         (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.unixfs_options, bytes, below))
     }
 
-    /// The directory of `entries` with the change.
+    /// Rebuilds the directory from `entries`, with the change applied.
     fn anew(&self, entries: impl Iterator<Item = Entry>) -> Result<BuiltNode, EditDirectoryError> {
         let mut builder = DirectoryBuilder::with_unixfs_options(self.unixfs_options).with_metadata(self.metadata);
         for entry in entries.filter(|entry| entry.name != self.name).chain(self.entry.clone()) {
@@ -224,10 +225,10 @@ fn measure_of(entry: &Entry) -> usize {
     entry.name.len() + entry.cid.to_bytes().len()
 }
 
-/// How many times a sample has to exceed the limit of a plain directory.
+/// The factor by which the estimated size must exceed the limit of a plain directory.
 const MARGIN: usize = 4;
 
-/// The most blocks of a request.
+/// The maximum number of blocks of a request.
 const BLOCKS_AHEAD: usize = 16;
 
 /// Space for a new link without its name.

@@ -18,13 +18,13 @@ pub struct DirectoryIndex {
     bytes: Vec<u8>,
     /// Sorted by bucket and name. Equal names keep the order of the block.
     links: Vec<LinkOffsets>,
-    /// A shard's place, and its number of hash bits.
+    /// A shard's position in the trie, and its number of hash bits.
     shard: Option<(ShardPosition, u32)>,
     metadata: Metadata,
     block_bytes: usize,
 }
 
-/// A block in its role in a directory. Whether a shard is valid depends on its place in the trie.
+/// A block in its role in a directory. Whether a shard is valid depends on its position in the trie.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DirectoryNode {
     cid: Cid,

@@ -1,4 +1,4 @@
-//! Entries of a directory, from blocks in the order of need.
+//! Looks up and lists the entries of a directory, and requests blocks as they are needed.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ pub struct DirectoryLookup {
 /// Names are unique: of entries with the same name, only the first is listed, as a [`DirectoryLookup`] finds the first.
 #[derive(Clone, Debug)]
 pub struct Listing {
-    /// The next item on top.
+    /// The pending items, with the next one on top.
     stack: Vec<Item>,
     blocks_ahead: usize,
 }
@@ -53,7 +53,7 @@ enum Item {
     Node(WantedBlock, ShardPosition),
 }
 
-/// A graph without a readable directory.
+/// Why a DAG can't be read as a directory.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReadDirectoryError {
@@ -83,12 +83,12 @@ impl DirectoryLookup {
         Self { name: name.into(), node: WantedBlock::new(directory), position: ShardPosition::ROOT }
     }
 
-    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    /// Supplies a block. A block that was not requested by the last [`step`](Self::step) is ignored.
     pub fn give(&mut self, block: &Block) {
         self.node.give(block);
     }
 
-    /// The entry, the next block on the way, or `None` for an absent name.
+    /// The entry, a request for the next block, or `None` for an absent name.
     ///
     /// # Errors
     ///
@@ -143,7 +143,7 @@ impl Listing {
         self
     }
 
-    /// Takes a block. Blocks without a request by the last [`step`](Self::step) are ignored.
+    /// Supplies a block. Blocks that were not requested by the last [`step`](Self::step) are ignored.
     pub fn give(&mut self, block: &Block) {
         for item in self.stack.iter_mut().rev().filter(|item| item.is_node()).take(self.blocks_ahead) {
             match item {
@@ -153,7 +153,7 @@ impl Listing {
         }
     }
 
-    /// The next entry, a request for blocks, or `None` behind the last entry.
+    /// The next entry, a request for blocks, or `None` after the last entry.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Blocks of a file, from bytes in pieces of any size.
+//! Builds the blocks of a file from input in pieces of any size.
 
 use std::{iter, mem};
 
@@ -36,7 +36,7 @@ pub struct FileBuilder {
     metadata: Metadata,
     chunks_per_batch: usize,
     cutter: ChunkSplitter,
-    /// Whole chunks without a hash.
+    /// Complete chunks that haven't been hashed yet.
     batch: Vec<Bytes>,
     tree: PartialFileTree,
 }
@@ -76,7 +76,7 @@ impl FileBuilder {
         Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
-    /// A builder for a file, with further choices.
+    /// A builder for a file, with the full set of options.
     #[must_use]
     pub const fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
         let cutter = ChunkSplitter::new(unixfs_options.chunker, unixfs_options.profile.chunk_bytes);
@@ -98,8 +98,8 @@ impl FileBuilder {
         self
     }
 
-    /// Hashes `chunks` at a time. From 8 on hashing is much faster, since processors hash several blocks side by side.
-    /// Memory grows by as many chunks.
+    /// Hashes `chunks` at a time. With 8 or more, hashing is much faster, since the CPU hashes several blocks in
+    /// parallel. Memory grows by as many chunks.
     #[must_use]
     pub fn with_batches_of(mut self, chunks: usize) -> Self {
         self.chunks_per_batch = chunks;
@@ -205,7 +205,7 @@ impl ChunkBatch {
 }
 
 impl BuiltFile {
-    /// The entry for a directory above.
+    /// The entry for this file in its parent directory.
     #[must_use]
     pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }

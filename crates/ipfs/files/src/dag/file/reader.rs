@@ -1,4 +1,4 @@
-//! Bytes of a file, from blocks in the order of need.
+//! Reads the bytes of a file, and requests blocks as they are needed.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use crate::dag::unixfs::UnixFsKind;
 /// Reads a range of a file. The caller fetches blocks, the reader checks and orders their bytes.
 ///
 /// Blocks outside of the range are never needed. Every node has to hold as many bytes as announced by the parent, so a
-/// reader never returns bytes from a wrong place.
+/// reader never returns bytes from the wrong offset.
 ///
 /// ```
 /// use blockraft_files::dag::file::{FileBuilder, FileReader};
@@ -45,16 +45,16 @@ use crate::dag::unixfs::UnixFsKind;
 #[derive(Clone, Debug)]
 pub struct FileReader {
     range: Range<u64>,
-    /// Known with the root.
+    /// Known once the root has been read.
     file_size: Option<u64>,
     /// Nodes with bytes of the range, the next on top.
     stack: Vec<FilePart>,
     blocks_ahead: usize,
-    /// Bytes of the given blocks on the stack.
+    /// The total size of the supplied blocks on the stack.
     given_bytes: usize,
 }
 
-/// A node of the file, with a place.
+/// A DAG node of the file, with its offset in the file.
 #[derive(Clone, Debug)]
 struct FilePart {
     node: WantedBlock,
@@ -65,7 +65,7 @@ struct FilePart {
     depth: usize,
 }
 
-/// A graph that is no file, or lies about sizes.
+/// Why a DAG can't be read as a file: it isn't one, or it declares wrong sizes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReadFileError {
@@ -80,7 +80,7 @@ pub enum ReadFileError {
         /// The kind.
         kind: UnixFsKind,
     },
-    /// Sizes in the graph contradict the bytes, or further sizes.
+    /// A declared size contradicts the actual bytes, or another declared size.
     #[error("{cid} doesn't have the size that the DAG declares")]
     Size {
         /// The block.
@@ -96,7 +96,7 @@ pub enum ReadFileError {
         /// The number of entries.
         sizes: usize,
     },
-    /// A part of the file has a name.
+    /// A link to a part of the file has a name, which the specification forbids.
     #[error("{cid} has named links, which a UnixFS file must not have")]
     Name {
         /// The block.
@@ -131,7 +131,7 @@ impl FileReader {
         self.file_size
     }
 
-    /// Takes a block. Blocks without a request by the last [`step`](Self::step) are ignored.
+    /// Supplies a block. Blocks that were not requested by the last [`step`](Self::step) are ignored.
     pub fn give(&mut self, block: &Block) {
         let next = self.stack.iter_mut().rev().take(self.blocks_ahead);
         for part in next.filter(|part| part.node.bytes().is_none()) {
@@ -140,7 +140,7 @@ impl FileReader {
         }
     }
 
-    /// The memory for links, and for blocks that wait for their turn.
+    /// The memory used by links, and by blocks that arrived before they are needed.
     #[must_use]
     pub(crate) const fn held_bytes(&self) -> usize {
         self.given_bytes + self.stack.len() * size_of::<FilePart>()
@@ -152,11 +152,11 @@ impl FileReader {
         self.stack.iter().rev().take(self.blocks_ahead).find(|part| part.node.cid() == cid)?.size
     }
 
-    /// The next bytes, a request for blocks, or `None` behind the last byte.
+    /// The next bytes, a request for blocks, or `None` after the last byte.
     ///
     /// # Errors
     ///
-    /// [`ReadFileError`] at the first bad node. The bytes before are right.
+    /// [`ReadFileError`] at the first bad node. The bytes returned before are correct.
     pub fn step(&mut self) -> Result<Step<Option<Bytes>>, ReadFileError> {
         while let Some(part) = self.stack.last() {
             let Some(bytes) = part.node.bytes().cloned() else { return Ok(Step::Need(self.missing())) };
@@ -179,7 +179,7 @@ impl FileReader {
         Ok(Step::Ready(None))
     }
 
-    /// The known blocks of the range behind those of the last request, in the order of their use.
+    /// The known blocks of the range after those of the last request, in the order of their use.
     pub fn upcoming(&self) -> impl Iterator<Item = &Cid> {
         let later = self.stack.iter().rev().skip(self.blocks_ahead);
         later.filter(|part| part.node.bytes().is_none()).map(|part| part.node.cid())
@@ -226,7 +226,7 @@ impl FileReader {
         let below = self.stack.len();
         for (link, size) in links.into_iter().zip(message.block_sizes) {
             let end = start.checked_add(size).ok_or_else(lie)?;
-            // Children without bytes are skipped too: a small graph of empty nodes can have 2^60 paths.
+            // Children without bytes are skipped too: a small DAG of empty nodes can have 2^60 paths.
             if start.max(self.range.start) < end.min(self.range.end) {
                 let depth = part.depth + 1;
                 self.stack.push(FilePart { node: WantedBlock::new(link.cid), start, size: Some(size), depth });
@@ -265,8 +265,8 @@ impl FileReader {
     }
 }
 
-/// The most levels below the root of a file. Kubo's layout needs 4 for a terabyte.
+/// The maximum number of levels below the root of a file. Kubo's layout needs 4 for a terabyte.
 pub const DEPTH_MAX: usize = 64;
 
-/// The most links in a reader's memory.
+/// The maximum number of links in a reader's memory.
 pub const LINKS_MAX: usize = 1 << 17;

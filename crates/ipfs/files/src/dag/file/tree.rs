@@ -19,7 +19,7 @@ pub(super) struct PartialFileTree {
 
 #[derive(Clone, Debug)]
 struct OpenNode {
-    /// The most levels of nodes from here down. At 1, all children are leaves.
+    /// The maximum number of levels of nodes from here down. At 1, all children are leaves.
     height: usize,
     children: Vec<ChildLink>,
 }
@@ -41,7 +41,7 @@ impl PartialFileTree {
         self.path.is_empty()
     }
 
-    /// Places the next leaf.
+    /// Adds the next leaf to the tree.
     pub(super) fn add(
         &mut self,
         unixfs_options: &UnixFsOptions,
@@ -59,7 +59,7 @@ impl PartialFileTree {
         self.path.push(node);
     }
 
-    /// Finishes the nodes without room for another leaf. None of them gets the metadata.
+    /// Finishes the nodes that can't take another leaf. None of them gets the metadata.
     pub(super) fn finish_full_nodes(&mut self, unixfs_options: &UnixFsOptions, blocks: &mut Vec<NamedBlock>) {
         while let Some(node) = self.path.pop_if(|node| node.next_height(unixfs_options).is_none()) {
             // A full root becomes the first child of a higher one.
@@ -136,5 +136,5 @@ impl ChildLink {
     }
 }
 
-/// Behind its leaves, a node of a trickle tree has this many trees of each height.
+/// After its leaves, a node of a trickle tree has this many trees of each height.
 const TREES_PER_HEIGHT: usize = 4;

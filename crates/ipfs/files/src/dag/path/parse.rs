@@ -1,4 +1,4 @@
-//! The spellings of a path: `/ipfs/CID/a`, `CID/a`, `ipfs://CID/a`, and addresses of gateways.
+//! Parses the forms of a path: `/ipfs/CID/a`, `CID/a`, `ipfs://CID/a`, and gateway URLs.
 
 use core::fmt;
 use core::str::FromStr;
@@ -8,10 +8,10 @@ use blockraft_blocks::cid::ParseCidError;
 use bytes::Bytes;
 use thiserror::Error;
 
-/// A root and the names below.
+/// A root CID and the path segments below it.
 ///
-/// Addresses (`ipfs://`, `https://`) have percent-encoded names, and end in front of `?` or `#`. In other spellings `%`,
-/// `?` and `#` are characters of a name.
+/// URLs (`ipfs://`, `https://`) have percent-encoded names, and end in front of `?` or `#`. In the other forms `%`, `?`
+/// and `#` are characters of a name.
 ///
 /// ```
 /// use blockraft_files::dag::path::ContentPath;
@@ -31,31 +31,31 @@ pub struct ContentPath {
     pub names: Vec<Bytes>,
 }
 
-/// A text without a path to content.
+/// Why a text isn't a content path.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ParsePathError {
     /// Neither a CID nor a known form of path or address.
     #[error("neither /ipfs/CID/…, CID/…, ipfs://CID/… nor the address of a gateway")]
     Form,
-    /// A mutable name (IPNS, DNSLink). Only a network can tell its content.
+    /// A mutable name (IPNS, DNSLink). Resolving it needs the network.
     #[error("mutable names (/ipns/…) are not supported")]
     Mutable,
-    /// The root is no CID.
+    /// The root isn't a CID.
     #[error("{text:?} is no CID")]
     Cid {
-        /// The text in place of the CID.
+        /// The text where the CID should be.
         text: String,
-        /// The fault.
+        /// The cause.
         source: ParseCidError,
     },
-    /// A `%` without two hexadecimal digits behind.
+    /// A `%` without two hexadecimal digits after it.
     #[error("bad percent-encoding in {path:?}")]
     Percent {
         /// The path below the root.
         path: String,
     },
-    /// More `..` than names in front.
+    /// A `..` leads above the root.
     #[error("the path leads above its root")]
     AboveRoot,
     /// A name with a zero byte.
@@ -63,7 +63,7 @@ pub enum ParsePathError {
     Nul,
 }
 
-/// The way names are written.
+/// Whether the names in a path are percent-encoded.
 #[derive(Clone, Copy)]
 enum NameEncoding {
     Plain,
@@ -133,7 +133,7 @@ fn root(text: &str) -> Result<Cid, ParsePathError> {
     text.parse().map_err(|source| ParsePathError::Cid { text: text.to_owned(), source })
 }
 
-/// Splits a path. Empty names and `.` stand for the same place, `..` for the place above.
+/// Splits a path. Empty names and `.` stand for the current directory, and `..` for its parent.
 ///
 /// The whole path is decoded first, as in gateways: an encoded slash divides names.
 fn names(path: &str, writing: NameEncoding) -> Result<Vec<Bytes>, ParsePathError> {

@@ -10,7 +10,7 @@ use crate::dag::directory::{DirectoryLookup, ReadDirectoryError};
 use crate::dag::path::parse::ContentPath;
 use crate::dag::step::Step;
 
-/// Follows a path to the CID behind the last name.
+/// Follows a path to the CID that its last name refers to.
 ///
 /// Symlinks are not followed, as in kubo.
 ///
@@ -42,7 +42,7 @@ pub struct PathResolver {
     current: Option<(Bytes, DirectoryLookup)>,
 }
 
-/// A path to nowhere.
+/// Why a path can't be resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ResolveError {
@@ -59,7 +59,7 @@ pub enum ResolveError {
     Directory {
         /// The name.
         name: Bytes,
-        /// The fault.
+        /// The cause.
         source: Box<ReadDirectoryError>,
     },
     /// A name below a block of another codec, such as dag-cbor.
@@ -79,7 +79,7 @@ impl PathResolver {
         Self { cid: path.root, names: path.names.into_iter(), current: None }
     }
 
-    /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
+    /// Supplies a block. A block that was not requested by the last [`step`](Self::step) is ignored.
     pub fn give(&mut self, block: &Block) {
         if let Some((_, lookup)) = &mut self.current {
             lookup.give(block);

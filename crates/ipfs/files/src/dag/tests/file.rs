@@ -142,7 +142,7 @@ fn endless_depth_and_countless_empty_nodes_end() {
         root = store.put(&file_node(4, vec![4]), vec![link("", &root)]);
         assert_eq!(read_all(&mut store, &root).is_ok(), level <= DEPTH_MAX, "{level} levels");
     }
-    // Two links to the same node on every level: 2^60 paths without a byte.
+    // Two links to the same node on every level: 2^60 paths that contain no bytes.
     let mut nothing = store.put(&file_node(0, vec![]), vec![]);
     for _ in 0..60 {
         nothing = store.put(&file_node(0, vec![0, 0]), vec![link("", &nothing); 2]);

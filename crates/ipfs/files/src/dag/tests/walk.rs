@@ -23,7 +23,7 @@ fn node(store: &mut Store, name: u8, children: &[Cid]) -> Cid {
     block.cid(Codec::DAG_CBOR)
 }
 
-/// Walks with answers in an order of chance: `schedule` tells which of the outstanding blocks comes next.
+/// Walks with responses in random order: `schedule` chooses which of the outstanding blocks comes next.
 fn walk(store: &Store, roots: &[Cid], options: WalkOptions, schedule: &[usize]) -> Result<Vec<Cid>, WalkError> {
     let mut walk = DagWalk::new(roots.to_vec(), options);
     let mut outstanding = Vec::new();

@@ -62,7 +62,7 @@ async fn no_connection_gives_way_before_its_response_is_sent() {
     let requests = permits.each_ref().map(|permit| permit.handle().begin().unwrap());
     assert!(admit(&mut table, "10.0.0.5").is_none());
     drop(requests);
-    // The last bytes of the answers are under way.
+    // The last bytes of the responses are still in transit.
     assert!(admit(&mut table, "10.0.0.5").is_none());
     let [first, ..] = permits;
     first.handle().rest();

@@ -1,4 +1,4 @@
-//! The status of an order that has no fetch yet.
+//! The status of a pin request that has no fetch yet.
 
 use blockraft_node::{Consistency, PinError};
 use serde_json::json;

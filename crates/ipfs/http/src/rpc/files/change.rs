@@ -1,4 +1,4 @@
-//! The commands that change the mutable folders. Each change is durable when its answer leaves, so `flush` has no effect.
+//! The commands that change MFS. Each change is durable before its response is sent, so `flush` has no effect.
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
@@ -46,7 +46,7 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
     match editor.change(&Change::Copy { from, to: to.clone(), parents, force }).await {
         Ok(()) => call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await,
         Err(NodeMfsError::Change(error @ (MfsError::Absent | MfsError::Taken))) => {
-            // Kubo's words tell which of the paths is at fault.
+            // Kubo's messages say which of the paths caused the error.
             if is_inside {
                 editor.mfs().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
             }
@@ -58,7 +58,7 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
 
 pub(crate) async fn mv(call: RpcCall) -> Result<Response, RpcError> {
     let moved = apply(&call, Change::Move { from: path_at(&call.query, 0)?, to: path_at(&call.query, 1)? }).await;
-    // A mutable folder may be called `ipfs`, so the move is tried first.
+    // An MFS directory may be called `ipfs`, so the move is tried first.
     let is_content = call.query.bytes("arg").next().is_some_and(|from| from.starts_with(b"/ipfs/"));
     moved.map_err(|failure| match failure.kind() {
         ErrorKind::NotFound if is_content => {
@@ -121,7 +121,7 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// A removal stores the changed folders, so even a removal fails on a full disk.
+/// A removal stores the changed directories, so even a removal fails on a full disk.
 fn unremoved(error: NodeMfsError) -> RpcError {
     match &error {
         NodeMfsError::Change(MfsError::Access(_)) if error.kind() == ErrorKind::StorageFull => RpcError::new(
@@ -201,7 +201,7 @@ pub(crate) fn failure(error: NodeMfsError) -> RpcError {
     }
 }
 
-/// Like [`refusal`], for an error inside the folders: a block that may be lost comes with the ways out.
+/// Like [`refusal`], for an error inside MFS. If a block may be lost, adds advice on how to recover.
 pub(crate) fn with_advice(error: MfsError) -> RpcError {
     let may_be_lost = match &error {
         MfsError::Fetch(FetchError::Access(access)) => {

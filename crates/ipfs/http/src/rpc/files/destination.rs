@@ -1,4 +1,4 @@
-//! The option `to-files` of `add`: the roots of an upload get paths in the mutable folders.
+//! The option `to-files` of `add`: the roots of an upload get paths in MFS.
 
 use blockraft_files::mfs::{Change, CopySource, MfsPath, MfsStat};
 use blockraft_files::{AddedEntry, EntryKind};
@@ -9,7 +9,7 @@ use crate::rpc::error::RpcError;
 use crate::rpc::files::change::{failure, refusal, with_advice};
 use crate::rpc::files::editor::MfsEditor;
 
-/// The place for the roots of an upload. The import protects their blocks even without a pin.
+/// The MFS destination for the roots of an upload. The import protects their blocks even without a pin.
 pub(crate) struct MfsDestination {
     path: MfsPath,
     mfs: Mfs,

@@ -1,4 +1,4 @@
-//! The mutable folders as a caller may change them.
+//! Changes MFS on behalf of a caller.
 
 use blockraft_files::mfs::Change;
 use blockraft_node::internal::Upload;
@@ -7,7 +7,7 @@ use blockraft_node::{Mfs, Node, NodeMfsError};
 use crate::rpc::call::RpcCall;
 use crate::token::TokenScope;
 
-/// The rights and the quota of a caller.
+/// An MFS editor with a caller's permissions and quota.
 pub(crate) struct MfsEditor {
     /// Owners can't use MFS, so the upload stores each block at once.
     pub(crate) access: Upload,
@@ -17,7 +17,7 @@ pub(crate) struct MfsEditor {
 }
 
 impl MfsEditor {
-    /// Only a caller that may remove pins may replace or remove what is in the folders.
+    /// Only a caller that may remove pins may replace or remove MFS entries.
     pub(crate) fn of(call: &RpcCall) -> Self {
         let node = call.node().clone();
         let has_quota = call.account.is_some();

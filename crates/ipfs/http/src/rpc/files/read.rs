@@ -1,4 +1,4 @@
-//! The commands that read the mutable folders: `files/ls`, `files/stat`, `files/read` and `files/flush`.
+//! The commands that read MFS: `files/ls`, `files/stat`, `files/read` and `files/flush`.
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
@@ -60,7 +60,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
         }
     }
     if call.query.flag("with-local", false)? {
-        // The folders hold whole graphs. Content elsewhere fails at its first absent block.
+        // DAGs in MFS are always complete. For other content, the command fails at the first absent block.
         let bytes =
             if elsewhere.is_some() { bytes_on_all_paths(call.node(), &stat.cid).await? } else { stat.total_size };
         (response["WithLocality"], response["Local"], response["SizeLocal"]) = (true.into(), true.into(), bytes.into());
@@ -192,7 +192,8 @@ async fn stat_of(call: &RpcCall, path: &MfsPath) -> Result<MfsStat, RpcError> {
     latest(call, &call.access(), |draft| async move { draft.stat(path).await }.boxed()).await
 }
 
-/// Reads from the folders as of now. If a change and a collection overtake the read, an import protects the second attempt.
+/// Reads from the current MFS root. If a concurrent change and GC remove blocks during the read, it is retried under
+/// the protection of an import.
 async fn latest<'a, T>(
     call: &RpcCall,
     access: &'a ReadAccess,
@@ -209,8 +210,8 @@ async fn latest<'a, T>(
 /// `ipfs files stat` sends its default format too.
 const DEFAULT_FORMAT_START: &str = "<hash>\nSize: <size>\n";
 
-/// Entries whose blocks are read at once.
+/// The number of entries whose blocks are read concurrently.
 const AT_ONCE: usize = 16;
 
-/// The longest answer of `files/ls`: about half a million entries.
+/// The longest response to `files/ls`: about half a million entries.
 const LISTING_BYTES_MAX: usize = 64 << 20;

@@ -20,7 +20,7 @@ pub(crate) struct Served {
     pub(crate) address: SocketAddr,
 }
 
-/// An answer to its end.
+/// A response that has been read to its end.
 #[derive(Clone, Debug)]
 pub(crate) struct TestResponse {
     pub(crate) status: u16,
@@ -104,7 +104,7 @@ impl TestResponse {
         String::from_utf8(self.body.clone()).unwrap()
     }
 
-    /// The only line of an answer without an error.
+    /// The only line of a response without an error.
     pub(crate) fn json(&self) -> Value {
         let lines = self.lines();
         assert_eq!(lines.len(), 1, "{self:?}");

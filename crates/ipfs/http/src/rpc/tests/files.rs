@@ -57,7 +57,7 @@ async fn a_part_of_some_files_is_read() {
     assert_eq!(served.post(&format!("cat?arg={empty}&arg={second}&offset=3")).await.text(), "def");
 }
 
-/// Names and CIDs of an answer.
+/// Names and CIDs in a response.
 fn hashes(added: &TestResponse) -> Vec<(String, String)> {
     let text = |line: &Value, name| line[name].as_str().unwrap().to_owned();
     added.lines().iter().map(|line| (text(line, "Name"), text(line, "Hash"))).collect()

@@ -1,4 +1,4 @@
-//! Answers that programs on top of Kubo depend on. The texts are those of Kubo 0.40.1.
+//! Responses that programs on top of Kubo depend on. The texts are those of Kubo 0.40.1.
 
 use multibase::Base;
 use serde_json::{Value, json};

@@ -150,7 +150,7 @@ async fn cids_are_told_in_the_base_that_the_client_wants() {
 #[tokio::test]
 async fn a_refusal_waits_for_the_end_of_the_upload() {
     let served = serve().await;
-    // More than the buffers of both sockets: a client that can't send on would never read the answer.
+    // More than the buffers of both sockets: a client that can't finish sending would never read the response.
     let long = vec![0; 20 << 20];
     assert!(served.upload("add?chunker=robin", &[("a", &long)]).await.failure().contains("chunker"));
     assert_eq!(served.upload("files/wrote", &[("a", &long)]).await.status, 404);

@@ -119,7 +119,7 @@ fn entry_with(index: u64, body: Bytes) -> Entry {
     Entry { head, body }
 }
 
-/// A gate after entry 4 put a small block and was applied, while the store had no room for the block.
+/// A gate after entry 4 put a small block and was applied, while the store had no space for the block.
 fn full_gate(inline: &Arc<InlinePending>, inline_bytes_max: u64) -> (NodeGate, Multihash) {
     let mut gate = gate(inline);
     gate.exchange = {
@@ -144,7 +144,7 @@ fn a_leader_whose_store_is_full_refuses_small_puts_and_takes_deletes() {
     assert_eq!(admission, Admission::Enter);
 }
 
-/// Applying the entries would take more and more memory, or stop before the delete that makes room.
+/// Applying the entries would take more and more memory, or stop before the delete that frees space.
 #[test]
 fn a_follower_whose_store_is_full_lets_bodies_wait_in_front_of_its_log() {
     let (mut gate, name) = full_gate(&Arc::new(InlinePending::new(1_000)), 50);

@@ -1,7 +1,8 @@
-//! Which blocks ride in their entries at the moment.
+//! Decides from the current load which blocks are inlined in their log entries.
 //!
 //! An inlined block saves its put a sync and a round trip, but is written to the log, to the log's tables and to the
-//! store. The more bytes share a sync, the less is saved: under load, blocks go beside the log and are written once.
+//! store. The more bytes share a sync, the less is saved: under load, blocks are replicated outside the log and written
+//! only once.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
@@ -10,7 +11,8 @@ use parking_lot::Mutex;
 
 use crate::member::freshness::MonotonicTime;
 
-/// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
+/// Chooses the size limit for inlining from the writes in flight. A limit lasts for a while, so that all blocks of the
+/// next rounds are treated alike.
 #[derive(Debug, Default)]
 pub struct InliningPolicy {
     until: Mutex<LimitDeadlines>,
@@ -18,7 +20,7 @@ pub struct InliningPolicy {
     keeps_short: AtomicBool,
 }
 
-/// When each limit ends, since the node's start.
+/// When each limit expires, as the time since the node's start.
 #[derive(Debug, Default)]
 struct LimitDeadlines {
     short_only: Duration,
@@ -50,19 +52,19 @@ impl InliningPolicy {
     }
 }
 
-/// With so many writes under way, only short blocks are inlined.
+/// With this many writes in flight, only short blocks are inlined.
 const FEW: usize = 4;
 
-/// A file of 4 KiB, also as a dag-pb block.
+/// Fits a file of 4 KiB, even when it is wrapped in a dag-pb block.
 const SHORT_BYTES_MAX: u32 = (4 << 10) + 16;
 
-/// With so many writes and bytes under way, only tiny blocks are inlined. Beside the log, a tiny block would save few bytes:
-/// its entry and its rows are about as long as the block.
+/// With this many writes and bytes in flight, only tiny blocks are inlined. Replicating a tiny block outside the log
+/// would save few bytes: its entry and its rows are about as long as the block.
 const MANY: usize = 48;
 const MANY_BYTES: usize = MANY * TINY_BYTES_MAX as usize;
 const TINY_BYTES_MAX: u32 = 512;
 
-/// How long a limit outlasts its load.
+/// How long a limit stays in force after the load has dropped.
 const LIMIT_TIME: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
 //! Lets the next entry announce a commit, while entries follow each other closely.
 //!
 //! A leader tells idle followers of each commit with a *commit notice*: a heartbeat that repeats the last round. The
-//! notice, its reply and the followers' work delay the client's answer and its next put, although the next entry
-//! carries the commit index too. To Raft, a held or dropped notice is a slow or lost message. If the follower's gate holds
-//! that entry, the next heartbeat announces the commit. A read depends on a new round and perhaps on the notice after
-//! the round, so neither waits.
+//! notice, its reply and the followers' work delay the response to the client and the client's next put, although the
+//! next entry carries the commit index too. To Raft, a held or dropped notice is a slow or lost message. If the
+//! follower's gate holds that entry, the next heartbeat announces the commit. A read depends on a new round and perhaps
+//! on the notice after the round, so neither waits.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub enum NoticeAction {
 
 #[derive(Debug, Default)]
 struct PeerNoticeState {
-    /// Of the last heartbeat.
+    /// The term and read round of the last heartbeat.
     round: Option<(Term, ReadRound)>,
     /// When the last notice was due, unless an append has followed.
     noticed_at: Option<Duration>,
@@ -54,12 +54,12 @@ struct PeerNoticeState {
 #[derive(Debug)]
 struct HeldNotice {
     notice: CommitNotice,
-    /// Whether the notice was held at the last look for overdue notices.
+    /// Whether the notice was already held at the last check for overdue notices.
     is_overdue: bool,
 }
 
 impl NoticePacer {
-    /// Decides about an outgoing message.
+    /// Decides whether an outgoing message is held or sent.
     pub fn pass(
         &mut self,
         MonotonicTime(now): MonotonicTime,
@@ -93,7 +93,7 @@ impl NoticePacer {
         NoticeAction::After(None)
     }
 
-    /// Sends the notices that were held at the last call. Returns whether others remain.
+    /// Sends the notices that were already held at the previous call. Returns whether others remain.
     pub fn take_overdue(&mut self, mut send: impl FnMut(CommitNotice)) -> bool {
         for peer in self.peers.values_mut() {
             if let Some(held) = peer.held.take_if(|held| core::mem::replace(&mut held.is_overdue, true)) {

@@ -15,13 +15,13 @@ use crate::member::freshness::MonotonicTime;
 pub struct RoundSchedule {
     /// The writes in rounds that haven't ended.
     open: usize,
-    /// Rises when rounds hang, so that they no longer count.
+    /// Incremented when rounds take too long, so that those rounds are no longer counted as open.
     epoch: u64,
     /// When the last round began.
     begun: Duration,
     /// The open writes at that time.
     writes: usize,
-    /// Once the earlier rounds have ended: the writes to expect, and until when.
+    /// Set once the earlier rounds have ended: the number of writes to expect, and how long to wait for them.
     expected: Option<(usize, Duration)>,
 }
 
@@ -56,7 +56,7 @@ impl RoundSchedule {
         (!is_urgent && load >= WRITES_MIN && writes < whole && now < until).then_some(MonotonicTime(until))
     }
 
-    /// Begins a round with so many writes.
+    /// Begins a round with the given number of writes.
     pub const fn begin(&mut self, MonotonicTime(now): MonotonicTime, writes: usize) -> OpenWrites {
         self.open += writes;
         self.begun = now;
@@ -73,7 +73,8 @@ impl RoundSchedule {
     }
 }
 
-/// One for a small put, its pin or a delete, otherwise zero. Other commands never wait for a round.
+/// The number of writes that a request counts as: one for a small put, its pin or a delete, otherwise zero. Other
+/// commands never wait for a round.
 #[must_use]
 pub fn writes_of(request: &Request) -> usize {
     match request.command {
@@ -90,7 +91,7 @@ pub const SMALL_BYTES_MAX: usize = 16 << 10;
 /// Fewer concurrent writes don't wait for each other.
 pub const WRITES_MIN: usize = 4;
 
-/// So many writes are worth a round beside the open ones.
+/// With this many writes waiting, a new round starts although earlier rounds are still open.
 pub const WRITES_MAX: usize = 256;
 
 /// How long a round may hold up the next.

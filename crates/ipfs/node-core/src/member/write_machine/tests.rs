@@ -90,7 +90,7 @@ fn a_full_store_refuses_a_diverted_block_that_is_too_long_or_too_late() {
     assert_eq!(error(after_diversion(100, Err(PutFailure::Full), stopping)), WriteError::Stopping);
 }
 
-/// Waiting puts would take the places of the deletes that make room.
+/// Waiting puts would crowd out the deletes that free space.
 #[test]
 fn a_diverted_block_is_refused_at_once_if_the_leader_is_full_too() {
     let (mut machine, _admit) = WriteMachine::put(None, block(100), false, &limits());

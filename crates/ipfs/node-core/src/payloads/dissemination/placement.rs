@@ -1,4 +1,4 @@
-//! Which members hold a block of this node's puts, and which were asked to.
+//! Tracks, for a block that this node puts, which members store it and which were asked to.
 
 use blockraft_types::NodeId;
 
@@ -19,8 +19,8 @@ pub(super) enum StoreRequestState {
     Pushed {
         counter: u64,
     },
-    /// The lane takes longer than expected over this push. Other members get the block meanwhile, but this one gets no second
-    /// copy: on a narrow line both would take twice as long.
+    /// The lane takes longer than expected over this push. Other members get the block meanwhile, but this one gets no
+    /// second copy: on a slow link both would take twice as long.
     Late {
         counter: u64,
     },
@@ -65,7 +65,7 @@ impl BlockPlacement {
         }
     }
 
-    /// Gives up all places in the queues of lanes.
+    /// Removes the block from the queues of all lanes.
     pub(super) fn leave_queues(&mut self) {
         for member in self.0.iter_mut().filter(|member| member.ask == Some(StoreRequestState::Queued)) {
             member.ask = Some(StoreRequestState::Skipped);

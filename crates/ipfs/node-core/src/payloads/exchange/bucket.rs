@@ -1,4 +1,4 @@
-//! The calls of an owner whose cluster keeps blocks in a bucket.
+//! The methods of an exchange for a cluster that keeps blocks in a bucket.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
@@ -11,8 +11,8 @@ use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
 impl<P: Payload> Exchange<P> {
-    /// Lets snapshots do without the payload of each row whose [bond](crate::payloads::ManifestRow::block_refs) passes `is_left_out`. A
-    /// full store even drops the payload if the bond passes `is_dispensable`.
+    /// Makes snapshots omit the payload of each row whose [block refs](crate::payloads::ManifestRow::block_refs) pass
+    /// `is_left_out`. A full store even drops the payload if the block refs pass `is_dispensable`.
     pub(crate) fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
         self.is_left_out = is_left_out;
         self.is_dispensable = is_dispensable;
@@ -36,7 +36,7 @@ impl<P: Payload> Exchange<P> {
         self.eviction.close(ticket, packed, budget, (&mut self.ledger, &mut self.out))
     }
 
-    /// Whether the store is at work on any of the blocks.
+    /// Whether a store operation is in progress for any of the blocks.
     #[must_use]
     pub fn is_busy_with(&self, names: &[Multihash]) -> bool {
         names.iter().any(|name| self.ledger.presence(*name) == LocalPresence::Busy)

@@ -1,4 +1,4 @@
-//! A lack of room, in this node's store and in the stores of its peers.
+//! Handles full block stores, both on this node and on its peers.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
@@ -12,10 +12,10 @@ impl<P: Payload> Exchange<P> {
     /// Follows up a write that failed for lack of space; to be called after each tick.
     ///
     /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
-    /// the refused block, up to 2 MiB. A stored probe ends the shortage, and is reclaimed at once. `hash` makes a
-    /// payload of the probe's bytes.
+    /// the refused block, up to 2 MiB. Once a probe is stored, the store no longer counts as full, and the probe is
+    /// reclaimed. `hash` makes a payload of the probe's bytes.
     ///
-    /// During such a shortage, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
+    /// While the store is full, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
     pub(crate) fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
         let Some(refused) = self.ledger.refused() else { return self.capacity_monitor.end_shortage() };
         let Some(notice) = self.capacity_monitor.next_notice(self.now, &self.tickets) else { return };
@@ -33,7 +33,7 @@ impl<P: Payload> Exchange<P> {
         self.ledger.assume_full(length);
     }
 
-    /// Whether a write failed for lack of space, and no probe has found room since.
+    /// Whether a write failed for lack of space, and no probe has found free space since.
     ///
     /// Without calls of [`monitor_capacity`](Self::monitor_capacity), the same as [`is_full`](Self::is_full).
     #[must_use]
@@ -47,8 +47,8 @@ impl<P: Payload> Exchange<P> {
         self.capacity_monitor.full_peers(self.now)
     }
 
-    /// The bytes of the snapshot being imported, once a lack of room has stopped the import although the store had
-    /// dropped the other blocks.
+    /// The size of the snapshot being imported, if the import ran out of space even after the store had dropped the
+    /// other blocks.
     #[must_use]
     pub(crate) const fn unfit_snapshot_bytes(&self) -> Option<u64> {
         self.import.unfit_bytes()
@@ -61,7 +61,7 @@ impl<P: Payload> Exchange<P> {
         self.config.put_ticks_max
     }
 
-    /// Passes a page of the store to the import that makes room, or to the sweep.
+    /// Passes a page of the store's listing to the snapshot import that is freeing space, or else to the sweep.
     pub(super) fn store_listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.reclamation.end_loan() {
             return self.importing(|import, round| import.listed(entries, next, round));

@@ -1,4 +1,4 @@
-//! Read-only questions to an exchange.
+//! Read-only queries of an exchange.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
@@ -9,7 +9,7 @@ use crate::payloads::replication_lag::ReplicationLag;
 use crate::payloads::status::{ExchangeStatus, SnapshotImportStatus, StoreStatus};
 
 impl<P: Payload> Exchange<P> {
-    /// Whether a repair could get any member's copy: all members are connected, and the store has room.
+    /// Whether a repair could get any member's copy: all members are connected, and the store has free space.
     #[must_use]
     pub fn can_repair_from_all(&self) -> bool {
         !self.lacks_space() && self.view.members().all(|node| node == self.view.me() || self.view.is_connected(node))
@@ -26,7 +26,7 @@ impl<P: Payload> Exchange<P> {
         may_stage && !self.ledger.is_poisoned() && self.dissemination.has_capacity(length, &self.config)
     }
 
-    /// Whether the node should go on applying entries with inlined bodies.
+    /// Whether the node should continue applying entries with inlined bodies.
     #[must_use]
     pub(crate) const fn has_capacity_for_inline(&self) -> bool {
         self.inlines.bytes() < self.config.inline_bytes_max
@@ -80,7 +80,7 @@ impl<P: Payload> Exchange<P> {
         self.ledger.is_stalled()
     }
 
-    /// The first entry held for lack of a payload, for the reply to heartbeats.
+    /// The first entry that waits at the gate for a missing payload, as reported in heartbeat replies.
     #[must_use]
     pub fn waiting_for(&self) -> Option<LogIndex> {
         self.gate.waiting_for()

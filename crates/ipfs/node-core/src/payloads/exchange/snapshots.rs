@@ -11,7 +11,8 @@ use crate::payloads::snapshot_import::{ImportContext, SnapshotImport};
 use crate::payloads::ticket::ExportTicket;
 
 impl<P: Payload> Exchange<P> {
-    /// Holds the sweep for orphans until an entry or a snapshot makes the loss good; to be called before the replay.
+    /// Delays the sweep for orphans until an entry or a snapshot has replaced the lost tail of the log. Call this
+    /// before the replay.
     ///
     /// A full store still drops the blocks that a snapshot doesn't name.
     pub(crate) const fn await_lost_tail(&mut self, lost: LostTail) {
@@ -46,8 +47,8 @@ impl<P: Payload> Exchange<P> {
 
     pub(super) fn receive_snapshot(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
-            // The peer may have asked before the removal. After a forced recovery beside a living majority, the peer still
-            // belongs to the majority, whose log differs from here on.
+            // The peer may have asked before the removal. After a forced recovery while a majority is still running,
+            // the peer still belongs to that majority, whose log differs from here on.
             ExchangeMessage::SnapshotWanted(_) if self.view.is_removed(from) => {}
             ExchangeMessage::SnapshotWanted(wanted) => {
                 let moment = (self.now, self.applied, &self.config);

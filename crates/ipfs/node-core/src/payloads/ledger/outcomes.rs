@@ -1,4 +1,4 @@
-//! What the result of a write or a removal says about the store as a whole.
+//! Updates the state of the whole store from the result of a write or a removal.
 
 use crate::payloads::effect::WriteSpace;
 use crate::payloads::input::StoreFailure;

@@ -9,7 +9,7 @@ use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
 impl<P: Payload> BlockLedger<P> {
-    /// Takes up to `limit` due blocks for a row question with `ticket`.
+    /// Takes up to `limit` due blocks for a row query with `ticket`.
     pub(crate) fn check_due(&mut self, ticket: CheckTicket, limit: usize) -> Vec<Multihash> {
         let names: Vec<Multihash> = core::iter::from_fn(|| self.due.pop(self.now)).take(limit).collect();
         for name in &names {
@@ -21,8 +21,8 @@ impl<P: Payload> BlockLedger<P> {
         names
     }
 
-    /// Handles the answer for a name: reclaims a block without a row, unless a lease, an entry or a put came in
-    /// between.
+    /// Handles the response to the row query for a block: reclaims a block without a row, unless a lease, an entry or a
+    /// put came in between.
     pub(crate) fn row_checked(
         &mut self,
         name: Multihash,

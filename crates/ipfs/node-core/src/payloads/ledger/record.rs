@@ -34,7 +34,7 @@ pub(crate) enum PayloadWaiter {
     Inline(InlineBodyId),
     /// A fetch or a repair.
     Fetch,
-    /// A write that only tests for room.
+    /// A write that only tests for free space.
     Probe,
 }
 
@@ -51,7 +51,8 @@ pub(super) struct LedgerRecord<P> {
     /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
     pub(super) trusted_until: u64,
     pub(super) grace: GraceState,
-    /// Bytes may exist without an answer from the store: an entry named the block, or a write failed half-way.
+    /// Whether the store may have bytes of the block although it hasn't reported any: an entry named the block, or a
+    /// write failed half-way.
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
     pub(super) again: Option<Box<(P, StoreIntent)>>,

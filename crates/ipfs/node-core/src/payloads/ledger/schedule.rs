@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 
-/// A block's place in the [`ReclaimSchedule`].
+/// A block's position in the [`ReclaimSchedule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ReclaimDeadline {
     /// The tick from which the block may be reclaimed.

@@ -1,4 +1,4 @@
-//! Blocks that are watched for an eviction.
+//! Watches blocks for changes while their eviction is being decided.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ impl<P: Payload> BlockLedger<P> {
         core::mem::take(&mut self.watched)
     }
 
-    /// Deletes the copy unless it is in use, or an entry of the log names it. Tells whether the deletion has begun.
+    /// Deletes the copy unless it is in use, or an entry of the log names it. Returns whether the deletion has begun.
     pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) -> bool {
         let is_logged = self.records.get(&name).is_some_and(|record| record.log_entries > 0);
         let before = out.len();

@@ -98,7 +98,7 @@ impl SimulatedCluster {
         cluster_sim
     }
 
-    /// Runs `events` events under faults, then repairs all faults and checks that the world comes to rest.
+    /// Runs `events` events under faults, then repairs all faults and checks that the simulation comes to rest.
     ///
     /// # Errors
     ///

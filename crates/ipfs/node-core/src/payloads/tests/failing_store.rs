@@ -135,7 +135,7 @@ fn a_node_with_a_full_store_pushes_only_what_it_could_store() {
     assert_eq!(pushes(&fixture.effects(), B).len(), 1);
 }
 
-/// Delivers the fetches of a tick, answers their writes, and returns their number.
+/// Delivers the fetches of a tick, completes their writes, and returns their number.
 fn fetch(fixture: &mut Fixture, result: Result<(), StoreFailure>) -> usize {
     fixture.ticks(1);
     let asked = fetches(&fixture.store_knows_nothing());

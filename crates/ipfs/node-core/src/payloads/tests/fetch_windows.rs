@@ -5,7 +5,8 @@ use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadMissing, P
 use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeEffect, ExchangeInput};
 
 impl Fixture {
-    /// Takes all fetches, answers `served_max` of them after `ticks`, and refuses the others. Returns the number of fetches.
+    /// Takes all fetches, serves `served_max` of them after `ticks`, and refuses the others. Returns the number of
+    /// fetches.
     pub(super) fn round_trip(&mut self, ticks: u64, served_max: usize) -> usize {
         let asked = fetches(&self.store_knows_nothing());
         self.ticks(ticks);

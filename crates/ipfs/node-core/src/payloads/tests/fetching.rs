@@ -54,7 +54,7 @@ fn peers_are_asked_one_after_another_the_leader_first_and_then_again() {
     let missing = PayloadMissing { ticket: first[0].1, name: block(1).name, reason: MissingReason::Absent };
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Missing(missing) });
     assert_eq!(fetches(&fixture.effects())[0].0, B);
-    // B doesn't answer at all.
+    // B doesn't respond at all.
     fixture.ticks(config().fetch_ticks_max + config().retry_ticks + 1);
     assert_eq!(fetches(&fixture.effects())[0].0, C);
 }
@@ -200,7 +200,7 @@ fn a_payload_is_leased_while_it_is_read_for_a_peer() {
     let effects = fixture.effects();
     let [ExchangeEffect::Serve { serve, to: C, .. }] = effects[..] else { panic!("{effects:?}") };
     assert_eq!(fixture.exchange.status().leases.reader, 1);
-    // No more than the bound at once.
+    // No more than the limit at once.
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch(2)) });
     let busy = PayloadMissing { ticket: ticket_of(C, 2), name: block(2).name, reason: MissingReason::Busy };
     assert_eq!(fixture.effects(), [ExchangeEffect::Send { to: C, message: ExchangeMessage::Missing(busy) }]);

@@ -110,7 +110,7 @@ impl Fixture {
         self.exchange.reserve_append(&entries)
     }
 
-    /// Answers every stat with "no such block", and returns the other effects.
+    /// Responds to every stat with "no such block", and returns the other effects.
     pub(super) fn store_knows_nothing(&mut self) -> Vec<ExchangeEffect<BlockDescriptor>> {
         let mut others = Vec::new();
         loop {
@@ -127,7 +127,7 @@ impl Fixture {
         }
     }
 
-    /// Ticks until the rows of due blocks are questioned, and answers that no row exists.
+    /// Ticks until the rows of due blocks are queried, and responds that no row exists.
     pub(super) fn rows_are_absent(&mut self, ticks: u64) -> Vec<ExchangeEffect<BlockDescriptor>> {
         self.ticks(ticks);
         let mut others = Vec::new();

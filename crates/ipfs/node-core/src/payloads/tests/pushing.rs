@@ -1,4 +1,4 @@
-//! Dissemination before the proposal, and the receivers' answers.
+//! Dissemination before the proposal, and the receivers' responses.
 
 use blockraft_types::{BootNonce, NodeId, RemoteTicket, Term};
 
@@ -103,7 +103,7 @@ fn a_full_lane_is_skipped_and_the_quorum_goes_on() {
     let mut fixture = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 150, ..config() });
     let first = put(&mut fixture, 1, block(1));
     assert_eq!((pushes(&first, B).len(), pushes(&first, C).len()), (1, 1));
-    // B answers, C is slow.
+    // B responds, C is slow.
     fixture.receipt(B, pushes(&first, B)[0].0, block(1), PushVerdict::Durable);
     let second = put(&mut fixture, 2, block(2));
     assert_eq!((pushes(&second, B).len(), pushes(&second, C).len()), (1, 0));

@@ -127,7 +127,7 @@ fn a_lease_taken_after_the_query_stops_the_reclaim() {
     fixture.exchange.lease(block(1).name, LeaseHolder::Transfer);
     fixture.step(ExchangeInput::RowsChecked { ticket, absent: absent.clone() });
     assert_eq!(fixture.effects(), []);
-    // The old answer doesn't count for a new question.
+    // The old response doesn't count for a new query.
     fixture.exchange.release(block(1).name, LeaseHolder::Transfer);
     fixture.ticks(1);
     fixture.effects();
@@ -147,7 +147,7 @@ fn an_entry_that_came_after_the_query_stops_the_reclaim() {
     assert_eq!(deletes(&fixture.effects()), []);
 }
 
-/// The answer still contains the row; trusting it would keep the bytes forever.
+/// The response still contains the row; trusting it would keep the bytes forever.
 #[test]
 fn a_delete_that_came_after_the_query_stands_against_an_older_response() {
     let mut fixture = Fixture::led_by(B);
@@ -235,7 +235,7 @@ fn a_sweep_that_starts_again_waits_for_the_page_under_way() {
     assert_eq!(fixture.effects(), [ExchangeEffect::ListStore { after: None, limit: 2 }], "from the beginning");
 }
 
-/// The page may be outdated: listed blocks may have been reclaimed before the answer about their rows arrived.
+/// The page may be outdated: listed blocks may have been reclaimed before the response about their rows arrived.
 #[test]
 fn a_swept_name_isnt_held() {
     let mut fixture = Fixture::starting(config());

@@ -102,7 +102,7 @@ fn only_the_dropped_entries_lose_their_leases() {
 }
 
 /// The core accepted a new leader's entry while the old leader's entry at the same index still waits for the disk. The
-/// driver then drops the old entry, and reports the new entry as appended only when the disk has room.
+/// driver then drops the old entry, and reports the new entry as appended only when the disk has space.
 #[test]
 fn dropping_an_old_leaders_entry_leaves_the_lease_of_the_one_that_takes_its_place() {
     let mut fixture = Fixture::led_by(B);
@@ -263,7 +263,7 @@ fn lag_is_the_payload_behind_what_a_voter_matches() {
     assert_eq!(fixture.exchange.lags(), []);
 }
 
-/// Debts before the start of the log can't be counted, but are not zero: such a voter receives the whole state.
+/// The lag before the start of the log can't be counted, but is not zero: such a voter receives the whole state.
 #[test]
 fn a_voter_behind_the_start_of_the_log_owes_the_state_at_most() {
     let mut fixture = Fixture::led_by(ME);

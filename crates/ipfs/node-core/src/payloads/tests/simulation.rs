@@ -1,4 +1,4 @@
-//! Runs the simulated world with many seeds, and proves that known mistakes are found.
+//! Runs the simulation with many seeds, and proves that it detects injected bugs.
 
 use blockraft_test_inputs::rounds;
 

@@ -72,7 +72,7 @@ impl Fixture {
         self.step(ExchangeInput::ChunkArrived { from, export: ticket_of(from, export), chunk });
     }
 
-    /// Answers a fetch and stores the payload.
+    /// Responds to a fetch and stores the payload.
     fn fetched(&mut self, from: NodeId, ticket: RemoteTicket, block: BlockDescriptor) {
         let header = BulkHeader::Fetched { ticket, name: block.name };
         self.step(ExchangeInput::Arrived { from, header, payload: block });

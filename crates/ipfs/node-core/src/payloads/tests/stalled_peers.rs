@@ -28,7 +28,7 @@ fn put(fixture: &mut Fixture, numbers: core::ops::Range<u64>) {
     }
 }
 
-/// Lets the pushes to `peer` arrive, and answers them if there is a verdict. Returns their number.
+/// Lets the pushes to `peer` arrive, and acknowledges them if there is a verdict. Returns their number.
 fn deliver(fixture: &mut Fixture, peer: NodeId, verdict: Option<PushVerdict>) -> usize {
     let sent = pushes(&fixture.effects(), peer);
     for (ticket, payload) in &sent {

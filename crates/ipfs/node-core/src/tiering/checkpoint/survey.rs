@@ -36,7 +36,8 @@ pub(super) struct CheckpointSurvey {
     /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
     pub(super) damage: Option<String>,
     hashed_at: Option<Duration>,
-    /// The attachment and the catalog comparison at that time. `blockraft scrub` starts a comparison.
+    /// The attachment id and the last catalog comparison at the time of this check. `blockraft scrub` starts a
+    /// comparison.
     occasion: (u64, Option<Position>),
 }
 
@@ -119,8 +120,8 @@ impl CheckpointSurvey {
         others.any(|found| found.checkpoint.begun < round.tier.changed || found.base.is_none())
     }
 
-    /// Whether a checkpoint stays although it has enough successors: the newest intact one, the spare, and the last one
-    /// from before a loss of blocks. A purge drops these too.
+    /// Whether a checkpoint is kept although there are enough newer ones: the newest intact one, the spare, and the
+    /// last one from before a loss of blocks. A purge drops these too.
     pub(super) fn keeps(&self, round: &TaskRound<'_>, begun: CommandPosition) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
         // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.

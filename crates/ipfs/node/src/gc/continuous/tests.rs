@@ -80,7 +80,7 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
     until(async || (1..5).all(|seed| !sees(leaf(seed).multihash))).await;
     assert!(is_there(&node, leaf(0)).await);
 
-    // An import stops the collection of its own blocks alone.
+    // An import protects only its own blocks from GC.
     put(&node, [5]).await;
     let import = node.open_import().await.expect("opened");
     put(&node, [6]).await;
@@ -91,7 +91,7 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
     node.shutdown().await;
 }
 
-/// A collector that looks when the test says so, and the place of its walk. The collector of the node itself is off.
+/// A garbage collector that the test steps manually, and the position of its walk. The node's own collector is off.
 struct Steps {
     collector: GarbageCollector,
     walk: GcWalk,

@@ -1,4 +1,4 @@
-//! Collection beside incomplete pins.
+//! Garbage collection while pins are incomplete.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;

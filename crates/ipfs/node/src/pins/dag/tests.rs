@@ -1,4 +1,4 @@
-//! Pins, imports and collection on a running node.
+//! Pins, imports and garbage collection on a running node.
 
 use core::time::Duration;
 
@@ -69,7 +69,7 @@ pub(crate) async fn open(node: &Node, root: DagNodeId, mode: PinMode, name: Labe
     node.pin_set().open_waiting(NewPin::new(PinRoot::any(root), mode, name, Notes::default())).await.expect("opened")
 }
 
-/// Opens a recursive pin as release 0.1.0 did: without a spelling, and with private holds.
+/// Opens a recursive pin as release 0.1.0 did: without a CID version, and with private holds.
 async fn open_old_pin(node: &Node, root: DagNodeId, name: Label, notes: Notes) -> PinId {
     let command = DagCommand::OpenPin { root, mode: PinMode::Recursive, name, notes };
     match node.dag_command(command).await {
@@ -124,7 +124,7 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
     node.shutdown().await;
 }
 
-/// A file of 40 chunks, as `blockraft-graph` makes it, with two levels of nodes.
+/// A file of 40 chunks, as the `dag` module of `blockraft-files` builds it, with two levels of DAG nodes.
 pub(crate) fn file() -> (DagNodeId, Vec<Block>) {
     let profile = Profile { chunk_bytes: 100, links_per_node: 8, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);

@@ -1,4 +1,4 @@
-//! Orders, replacements and the leader's chores, on a node without HTTP.
+//! Pin requests, replacements and the leader's background tasks, on a node without HTTP.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{

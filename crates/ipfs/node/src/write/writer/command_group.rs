@@ -14,7 +14,7 @@ impl CommandWriter {
     /// After an error, any of the commands may have been carried out.
     pub(crate) async fn run_many(&self, commands: &[Command]) -> Result<Vec<CompletedWrite>, WriteError> {
         let mut done = Vec::with_capacity(commands.len());
-        // Most places stay free for other writes.
+        // Leave most permits free for other writes.
         for group in commands.chunks((self.limits.puts_max / 4).max(1)) {
             done.extend(self.run_group(group).await?);
         }

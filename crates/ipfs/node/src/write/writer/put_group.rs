@@ -26,7 +26,7 @@ use crate::read::reader::BlockReader;
 use crate::read_response::Written;
 use crate::write::rounds::RoundGuard;
 
-/// The most operations of one call that are under way at once. Small and long puts count separately.
+/// The maximum number of concurrent operations of one call. Small and large puts count separately.
 ///
 /// An upload makes many calls at once, so with a higher limit it would leave no capacity for other writers.
 pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
@@ -46,7 +46,7 @@ struct PutItem {
 #[derive(Default)]
 struct AdmittedPuts {
     items: Vec<PutItem>,
-    /// The course and the next step of each item.
+    /// The write machine and the next step of each item.
     machines: Vec<(WriteMachine, WriteStep)>,
 }
 
@@ -54,7 +54,7 @@ struct AdmittedPuts {
 type PutReply = (usize, Result<Written, WriteError>);
 
 impl CommandWriter {
-    /// Puts blocks concurrently, the first in `request_id` and the others in the turns behind.
+    /// Puts blocks concurrently, the first as `request_id` and the others with the following request ids.
     pub(crate) fn put_many<'a>(
         &'a self,
         reader: &'a BlockReader,
@@ -70,7 +70,7 @@ impl CommandWriter {
                 request_id: request_id.map(|request_id| request_id.plus(index as u64)),
                 block,
             };
-            // A block above the node's limit is refused alone.
+            // A block above the node's limit isn't grouped, so that only this block is refused.
             let is_small = |length: usize| length <= SMALL_BYTES_MAX && self.limits.blocks.check(length as u64).is_ok();
             let (small, long): (Vec<PutItem>, Vec<PutItem>) =
                 blocks.into_iter().enumerate().map(item).partition(|item| is_small(item.block.bytes().len()));
@@ -196,7 +196,7 @@ impl CommandWriter {
             .collect()
     }
 
-    /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
+    /// Starts all steps that replicate a block, and replaces those that finish soon with their next steps.
     async fn spread_group(
         &self,
         machines: &mut [(WriteMachine, WriteStep)],
@@ -226,7 +226,8 @@ impl CommandWriter {
         (round, Some(hold), open)
     }
 
-    /// Takes the remaining steps of a put alone. `open` is the put's place in the data plane, if its group has spread blocks.
+    /// Takes the remaining steps of a put separately. `open` is the put's handle in the data plane, if its group has
+    /// replicated blocks.
     async fn go_on(
         &self,
         (mut machine, mut step): (WriteMachine, WriteStep),
@@ -263,7 +264,7 @@ impl CommandWriter {
         }
     }
 
-    /// Adds commands to the next batch, and waits for their fates.
+    /// Adds commands to the next batch, and waits for their outcomes.
     async fn outcomes_of(
         &self,
         submissions: Vec<QueuedWrite>,

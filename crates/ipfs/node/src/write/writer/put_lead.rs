@@ -16,8 +16,9 @@ use crate::read::reader::BlockReader;
 type PutsAndCommand = (Result<(), WriteError>, Option<Result<CompletedWrite, WriteError>>);
 
 impl CommandWriter {
-    /// Puts blocks from `request_id` on, and carries out a command in the turn behind them. Mostly the command shares the entry
-    /// of the last put, but the command may be applied without a put, or before.
+    /// Puts blocks with consecutive request ids from `request_id`, and executes a command with the id after them.
+    /// Usually the command shares the entry of the last put, but the command may be applied without a put, or before
+    /// it.
     ///
     /// Returns the first error of a put, and the result of the command, unless that error came before the command began.
     pub(crate) fn put_all_before<'a>(

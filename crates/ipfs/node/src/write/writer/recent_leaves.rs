@@ -11,7 +11,7 @@ use blockraft_catalog::DagNodeId;
 use blockraft_files::dag::dag_pb::PbNode;
 use parking_lot::Mutex;
 
-/// The last [`GENERATION_MAX`] leaves at least, and twice as many at most.
+/// Holds at least the last [`GENERATION_MAX`] leaves, and at most twice as many.
 #[derive(Default)]
 pub(crate) struct RecentLeaves(Mutex<LeafGenerations>);
 
@@ -57,5 +57,5 @@ fn is_leaf(block: &Block) -> bool {
 /// The protobuf tag of a dag-pb node's data field.
 const DATA_TAG: u8 = 0x0a;
 
-/// What a hash table with 2^17 slots holds: 28 GiB of content in chunks of 256 KiB.
+/// The capacity of a hash table with 2^17 slots: 28 GiB of content in chunks of 256 KiB.
 pub(crate) const GENERATION_MAX: usize = 7 << 14;

@@ -62,7 +62,7 @@ pub(super) async fn raise_version<T>(
                 BatchOutcome::NotProposed { reason: NotProposed::Transferring, leader }
             }
             refusal @ BatchOutcome::NotProposed { .. } => refusal,
-            // Whatever became of the raise, the commands weren't sent.
+            // Regardless of the outcome of the version raise, the commands weren't sent.
             BatchOutcome::Unknown { .. } => BatchOutcome::unsent(roles.borrow().leader),
         };
         gathered.extend(core::iter::from_fn(|| queue.try_recv().ok()));

@@ -243,7 +243,7 @@ fn a_longer_name_than_a_reference_may_have_is_not_written() {
 
 #[test]
 fn requests_and_results_keep_the_numbers_of_their_kinds() {
-    // The number stands behind the number of the graph operations: a new variant in between would change them.
+    // The variant's tag follows the tag of the DAG operations. Inserting a variant would change these tags.
     let operation = postcard::to_vec(&DagOperation::RetiredChangeReference(change("a"))).unwrap();
     let result = postcard::to_vec(&DagResult::ReferenceDiffers).unwrap();
     assert_eq!((operation.first(), result.as_slice()), (Some(&9), &[15][..]));

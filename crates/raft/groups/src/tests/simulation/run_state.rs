@@ -23,7 +23,7 @@ use crate::host::{Host, HostId};
 use crate::tests::line::{LAN, Speed, address, start_host};
 use crate::tests::simulation::ledger::{Ledger, Replica};
 
-/// A deliberate mistake, which a check must find.
+/// An injected bug, which a check must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sabotage {
     LoseTombstones,

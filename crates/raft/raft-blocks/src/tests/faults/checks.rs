@@ -15,7 +15,7 @@ use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
 use crate::tests::group::{TestApp, pass, until};
 use crate::tests::store::{Cids, RAW, Store, cid, data};
 
-/// The places in which a member's process can have a copy.
+/// The parts of a member's process that can have a copy of a block.
 pub(super) struct Process {
     pub(super) replica: Arc<Replica<CidBackend<Store>>>,
     pub(super) store: Store,

@@ -31,7 +31,7 @@ pub(super) enum Call {
     },
 }
 
-/// A call, with the places of its start and its end among those of all calls.
+/// A call, with the positions of its start and its end among those of all calls.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record {
     pub(super) began: u64,

@@ -30,7 +30,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         self.start_stopped().await;
     }
 
-    /// All members switch with one of the next writes, and at the same place.
+    /// All members switch with one of the next writes, and at the same log position.
     pub(super) async fn check_upgrade(&mut self) {
         self.heal();
         let number = self.new_numbers(1)[0];

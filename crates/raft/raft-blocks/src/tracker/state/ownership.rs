@@ -1,11 +1,11 @@
-//! What a member knows and has recorded about its store.
+//! A member's knowledge of its store, and the saved record of it.
 
 use std::io;
 
 use blockraft_raft::Attachment;
 use serde::{Deserialize, Serialize};
 
-/// What the member's directory says about its store. Later releases may append fields.
+/// The record about the store that is saved in the member's directory. Later releases may append fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OwnershipRecord {
     /// The label that the store had after the last claim.
@@ -62,15 +62,15 @@ pub(crate) fn group_of(label: &str) -> Option<&str> {
     label.strip_prefix(LABEL_START)?.split(' ').next()
 }
 
-/// Whether the label's member last started with `take_over_store`. If that member loses its directory, the option is probably
-/// still there, so it doesn't count for such a store.
+/// Whether the label's member last started with `take_over_store`. If that member loses its directory, the option is
+/// probably still set, so it is ignored for a store with such a label.
 pub(crate) fn is_taken_over(label: &str) -> bool {
     label.ends_with(TAKEN_OVER)
 }
 
 #[derive(Default)]
 pub(crate) struct StoreOwnership {
-    /// As it is saved.
+    /// The record as it is saved in the member's directory.
     pub(crate) record: OwnershipRecord,
     pub(crate) verdict: OwnershipVerdict,
     /// Whether a connected voter has a recognised store.
@@ -79,12 +79,14 @@ pub(crate) struct StoreOwnership {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum OwnershipVerdict {
-    /// Also without a member, and if the saved states contain the blocks.
+    /// The store is the member's own. This is also the verdict without a member, and if the saved states contain the
+    /// blocks.
     #[default]
     Recognised,
     /// The store has no label to go by, and hasn't been asked for its blocks yet.
     Undecided,
-    /// None of the store's copies counts until it is verified, and the store denies no block.
+    /// The store may not be the member's own. None of its copies counts until it is verified, and the member never
+    /// confirms that it lacks a block.
     Unrecognised,
 }
 
@@ -101,7 +103,8 @@ impl StoreOwnership {
         self.verdict == OwnershipVerdict::Unrecognised
     }
 
-    /// A volume that returns has missed the puts with which the log would have replaced them.
+    /// Whether the store may have copies torn by a power cut. A volume that is mounted again has missed the replayed
+    /// puts that would have replaced them.
     pub(crate) fn may_have_torn_copies(&self) -> bool {
         self.is_unrecognised() || self.record.has_run_unrecognised
     }

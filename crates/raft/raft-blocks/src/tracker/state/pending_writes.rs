@@ -1,4 +1,4 @@
-//! The held blocks, in the order of their puts.
+//! The pending blocks, in the order of their puts.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ impl<Block> PendingWrites<Block> {
         self.batch_blocks < PAGE_KEYS
     }
 
-    /// The blocks that were held before `pending_mark` returned `mark`, oldest first.
+    /// The blocks that were pending before `pending_mark` returned `mark`, oldest first.
     pub(crate) fn before(&self, mark: u64) -> impl Iterator<Item = (&Key, &Block)> {
         self.order.range(..mark).filter_map(|(_, key)| Some((key, self.get(key)?)))
     }
@@ -73,5 +73,6 @@ impl<Block> PendingWrites<Block> {
     }
 }
 
-/// The least limit for the held blocks. It must exceed what the log can have before the members hear of a full store.
+/// The minimum limit on the bytes of pending blocks. It must exceed what the log can accept before the members learn
+/// that a store is full.
 pub(crate) const PENDING_BYTES_MAX: usize = 1 << 30;

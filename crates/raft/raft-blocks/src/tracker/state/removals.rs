@@ -9,9 +9,9 @@ pub(crate) struct Removals {
     pub(crate) unsaved: BoundedMultihashSet,
     /// Deleted before the running save began.
     pub(crate) saving: BoundedMultihashSet,
-    /// No saved state lists these, and they haven't been looked at since.
+    /// Deleted blocks that no saved state lists any more, and that haven't been considered for removal since.
     pub(crate) saved: BoundedMultihashSet,
-    /// Where the look at all deleted keys continues.
+    /// Where the scan of all deleted keys continues.
     pub(crate) scan: Option<RemovalScan>,
     /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
     /// them back to adopt them.
@@ -65,7 +65,7 @@ impl Removals {
         }
     }
 
-    /// `key` has left the list.
+    /// Records that `key` was removed from the list.
     pub(crate) fn add(&mut self, key: &Key, needs_save: bool) {
         let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
         set.insert(multihash_of(key));

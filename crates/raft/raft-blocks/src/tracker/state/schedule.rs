@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-/// Batches of repairs run beside these.
+/// A kind of background work on the store. Batches of repairs run concurrently with these jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StoreJob {
-    /// Put held blocks into the store.
+    /// Put pending blocks into the store.
     Store,
     /// Delete files.
     Remove,
@@ -26,7 +26,7 @@ pub(crate) enum StoreJob {
     Join,
     /// Label the store as the member's own.
     Claim,
-    /// Get blocks from peers for the reads that the store doesn't answer.
+    /// Get blocks from peers for the reads to which the store doesn't respond.
     Relay,
     /// Warn of the blocks that no peer has supplied, and ask for them again.
     Retry,
@@ -52,7 +52,7 @@ pub(crate) struct JobSchedule {
     pub(crate) running: BTreeMap<StoreJob, Instant>,
     /// When each job may run again.
     pub(crate) pauses: BTreeMap<StoreJob, Instant>,
-    /// How often each job was tried in vain, in a row.
+    /// The number of consecutive failures of each job.
     pub(crate) failures: BTreeMap<StoreJob, u32>,
 }
 
@@ -65,7 +65,7 @@ impl JobSchedule {
         !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
     }
 
-    /// Doubles with each failure.
+    /// The pause before a retry of `job`, which doubles with each failure.
     pub(crate) fn backoff(&self, job: StoreJob) -> Duration {
         let failures = self.failures.get(&job).copied().unwrap_or(0);
         BACKOFF_MAX.min(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures)))

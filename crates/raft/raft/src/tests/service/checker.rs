@@ -1,4 +1,4 @@
-//! Judges the service that a group gave under a workload.
+//! Checks the service that a group provided under a workload.
 //!
 //! | offered load | must hold |
 //! |---|---|

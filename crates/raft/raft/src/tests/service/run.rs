@@ -27,14 +27,14 @@ pub(super) struct Period {
     pub(super) load: Load,
     pub(super) seconds: f64,
     pub(super) calls: Vec<Outcome>,
-    /// The place of the leader at the start.
+    /// The index of the initial leader.
     pub(super) leader: usize,
     pub(super) elections: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outcome {
-    /// The place in [`Workload::members`].
+    /// The index in [`Workload::members`].
     pub(super) member: usize,
     pub(super) commands: usize,
     pub(super) result: Result<(), ErrorKind>,

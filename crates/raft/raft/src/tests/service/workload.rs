@@ -98,7 +98,8 @@ impl Workload {
         self.leader_task > 0.0 && self.members.len().div_ceil(2) < as_fast
     }
 
-    /// Commands a second. To answer in time, each writer needs two batches per timeout, and each has the fixed cost.
+    /// The capacity in commands per second. To respond in time, each writer needs two batches per timeout, and each has
+    /// the fixed cost.
     pub(super) fn capacity(&self) -> f64 {
         let Member { fixed, per_command, .. } = self.pacemaker();
         let lost = (2.0 * self.writers() * (fixed + TIMER_STEP) + self.leader_task / TASK_PERIOD) / self.timeout;

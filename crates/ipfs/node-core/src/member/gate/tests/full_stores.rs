@@ -1,4 +1,4 @@
-//! Three connected gates whose stores run out of room.
+//! Three connected gates whose stores run out of space.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

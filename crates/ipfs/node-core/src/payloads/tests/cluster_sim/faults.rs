@@ -33,7 +33,7 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Continues the replay while the exchange has room.
+    /// Continues the replay while the exchange has capacity.
     fn replay(&mut self, node: usize) -> Result<(), String> {
         while let Some(mut backlog) = self.life(node).backlog.take() {
             if backlog.is_empty() {

@@ -1,4 +1,4 @@
-//! Invariants that always hold, and invariants of a world at rest.
+//! Invariants that always hold, and invariants of a simulation at rest.
 
 use std::collections::BTreeSet;
 
@@ -72,7 +72,7 @@ impl SimulatedCluster {
         }
     }
 
-    /// Checks that a world at rest has completed all operations.
+    /// Checks that a simulation at rest has completed all operations.
     pub(super) fn check_rest(&mut self) -> Result<(), String> {
         for node in 0..self.nodes.len() {
             let id = self.nodes[node].id;

@@ -1,4 +1,4 @@
-//! Snapshots in the simulated world: offers, the shell's part in exports and imports, and the decision of consensus.
+//! Snapshots in the simulation: offers, the shell's part in exports and imports, and the decision of consensus.
 
 use std::collections::BTreeSet;
 
