@@ -37,7 +37,7 @@ impl BlockCounter {
     pub(crate) async fn of_pin<T>(self, client: &Client, root: &Cid, pinning: impl Future<Output = T>) -> T {
         let mut pinning = Box::pin(pinning);
         loop {
-            if let Ok(done) = timeout(LOOK_PERIOD, &mut pinning).await {
+            if let Ok(done) = timeout(POLL_PERIOD, &mut pinning).await {
                 return done;
             }
             if !self.line.is_hidden() {
@@ -69,4 +69,4 @@ impl Drop for BlockCounter {
 }
 
 /// How often the progress of a pin is read.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);

@@ -18,7 +18,7 @@ pub(crate) struct Reachability {
 
 impl Reachability {
     /// The items to request, until no member can be reached any more.
-    pub(crate) fn while_there<'a, T>(&'a self, items: &'a [T]) -> impl Stream<Item = &'a T> {
+    pub(crate) fn while_reachable<'a, T>(&'a self, items: &'a [T]) -> impl Stream<Item = &'a T> {
         stream::iter(items).take_while(|_| core::future::ready(!self.lost.load(Ordering::Relaxed))).inspect(|_| {
             self.asked.fetch_add(1, Ordering::Relaxed);
         })

@@ -103,7 +103,7 @@ impl RetryState {
     }
 
     /// Records a member with an unknown outcome: the operation may have been carried out.
-    pub(crate) const fn left_open(&mut self, node: NodeId) {
+    pub(crate) const fn record_unknown(&mut self, node: NodeId) {
         self.unknown = Some(node);
     }
 

@@ -32,7 +32,7 @@ impl DuplicatePredictor {
     }
 
     /// Whether the client should check which blocks of a put are present before sending their `bytes`.
-    pub(crate) fn are_worth_a_question(&self, bytes: usize) -> bool {
+    pub(crate) fn should_query(&self, bytes: usize) -> bool {
         let count_down = |skips: &AtomicU32| {
             skips.try_update(Ordering::Relaxed, Ordering::Relaxed, |skips| skips.checked_sub(1)).is_err()
         };

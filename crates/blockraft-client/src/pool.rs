@@ -263,7 +263,7 @@ impl MemberPool {
                     Err(AttemptError::Unknown(failure)) => match kind {
                         RequestKind::Read | RequestKind::Background => attempts.failed(node, failure),
                         RequestKind::Repeatable => {
-                            attempts.left_open(node);
+                            attempts.record_unknown(node);
                             attempts.failed(node, failure);
                         }
                         RequestKind::Write => return Err(AskError::Unknown { node }),

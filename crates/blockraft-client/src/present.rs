@@ -17,7 +17,7 @@ impl MemberPool {
     /// A node confirms a block only after reading and checking its copy.
     pub(crate) async fn already_present(self: &Arc<Self>, blocks: &[Block], is_in_session: bool) -> Vec<usize> {
         let bytes = blocks.iter().map(|block| block.bytes().len()).sum();
-        if !self.duplicates.are_worth_a_question(bytes) || is_in_session && self.may_change_yet() {
+        if !self.duplicates.should_query(bytes) || is_in_session && self.may_change_yet() {
             return Vec::new();
         }
         // The bytes are at hand, so sending them is better than waiting long for a response.

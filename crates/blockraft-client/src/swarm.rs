@@ -112,7 +112,7 @@ impl Client {
 
     /// Asks one member after the other, until the settings of one allow the request.
     pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<MemberResponse<SwarmResult>, SwarmError> {
-        let (kind, time_max) = self.manner(operation);
+        let (kind, time_max) = self.kind_and_timeout(operation);
         let mut attempts = RetryState::new(time_max);
         let mut declined = BTreeSet::new();
         let begun = Instant::now();
@@ -152,7 +152,7 @@ impl Client {
             .known_members
             .slot(node)
             .ok_or(SwarmError::Away { node, failure: MemberFailureKind::NoResponse })?;
-        let (kind, time_max) = self.manner(operation);
+        let (kind, time_max) = self.kind_and_timeout(operation);
         let begun = Instant::now();
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
@@ -177,7 +177,7 @@ impl Client {
     }
 
     /// Whether a request changes something, and how long it may take.
-    fn manner(&self, operation: &SwarmOperation) -> (RequestKind, Duration) {
+    fn kind_and_timeout(&self, operation: &SwarmOperation) -> (RequestKind, Duration) {
         let time_max = self.pool.options.request_time_max;
         match operation {
             SwarmOperation::Resolve { .. } => (RequestKind::Read, time_max.saturating_add(DHT_TIME)),

@@ -125,7 +125,7 @@ pub(crate) async fn spread(reporter: AddressReporter) {
         let file_path = path.clone();
         let earlier = before.clone();
         let now = known.clone();
-        let told = match spawn_blocking(move || strike_out(&file_path, ourselves, &earlier, &now)).await {
+        let told = match spawn_blocking(move || remove_known(&file_path, ourselves, &earlier, &now)).await {
             Ok(Ok(told)) => told,
             Ok(Err(error)) => return warn!(error = &error as &dyn std::error::Error, "addresses_not_told"),
             // The runtime is shutting down.
@@ -150,7 +150,7 @@ pub(crate) async fn spread(reporter: AddressReporter) {
 }
 
 /// Deletes the entries that the cluster knows by now, and returns the remaining ones.
-fn strike_out(
+fn remove_known(
     path: &Path,
     ourselves: NodeId,
     before: &Membership,

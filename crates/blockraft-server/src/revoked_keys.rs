@@ -33,13 +33,13 @@ pub struct RevokedKeyRecord {
 /// The name of the reference for a key.
 #[must_use]
 pub fn reference_name(key: &KeyFingerprint) -> String {
-    format!("{LOST_KEYS}{key}")
+    format!("{REVOKED_KEYS_PREFIX}{key}")
 }
 
 /// The key that a reference names, if any.
 #[must_use]
 pub fn key_of(reference_name: &str) -> Option<KeyFingerprint> {
-    reference_name.strip_prefix(LOST_KEYS)?.parse().ok()
+    reference_name.strip_prefix(REVOKED_KEYS_PREFIX)?.parse().ok()
 }
 
 /// The holder of a certificate, in words.
@@ -116,10 +116,10 @@ async fn listed(node: &Node, consistency: Consistency) -> Result<BTreeSet<KeyFin
     let mut keys = BTreeSet::new();
     let mut after = None;
     loop {
-        let page = node.references(LOST_KEYS.to_owned(), after, PAGE, consistency).await?.value;
+        let page = node.references(REVOKED_KEYS_PREFIX.to_owned(), after, PAGE, consistency).await?.value;
         keys.extend(page.references.iter().filter_map(|(name, _)| key_of(name.as_str())));
         after = page.next;
-        if after.is_none() || keys.len() >= LOST_KEYS_MAX {
+        if after.is_none() || keys.len() >= REVOKED_KEYS_MAX {
             return Ok(keys);
         }
     }
@@ -134,10 +134,10 @@ fn text_of(keys: &BTreeSet<KeyFingerprint>) -> String {
 }
 
 /// The prefix of the references for revoked keys.
-pub const LOST_KEYS: &str = Reserved::RevokedKey.prefix();
+pub const REVOKED_KEYS_PREFIX: &str = Reserved::RevokedKey.prefix();
 
 /// The maximum number of revoked keys in a cluster. `blockraft lost-key add` refuses more.
-pub const LOST_KEYS_MAX: usize = 10_000;
+pub const REVOKED_KEYS_MAX: usize = 10_000;
 
 /// The first line of the file.
 const FIRST_LINE: &str = "# blockraft lost keys 1";

@@ -19,7 +19,7 @@ pub(crate) struct StoredFence {
     /// The voter that reported the node as removed.
     pub(crate) by: Option<NodeId>,
     path: PathBuf,
-    undone: BTreeSet<NodeId>,
+    write_failure_response: BTreeSet<NodeId>,
 }
 
 impl StoredFence {
@@ -27,9 +27,9 @@ impl StoredFence {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;
         let other = path.with_file_name(lifted_fence_file::NAME);
-        let undone =
+        let write_failure_response =
             lifted_fence_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
-        Ok(Self { by, path, undone })
+        Ok(Self { by, path, write_failure_response })
     }
 
     /// Raises the fence of a starting node if it is stored, and otherwise lets the node store it.
@@ -37,7 +37,7 @@ impl StoredFence {
         let path = self.path.clone();
         fence.restore(self.by, move |bytes| durable_file::replace(&path, bytes));
         let path = self.path.with_file_name(lifted_fence_file::NAME);
-        fence.restore_undone(self.undone.clone(), move |bytes| durable_file::replace(&path, bytes));
+        fence.restore_undone(self.write_failure_response.clone(), move |bytes| durable_file::replace(&path, bytes));
     }
 }
 

@@ -60,7 +60,7 @@ impl Supervisor {
         let mut tasks = BackgroundTasks::of(node);
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
-        tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
+        tasks.spawn("witness file", persist_high_water_marks(node.clone(), directory.witness()));
         // The error can be ignored: an unreadable file would have stopped the start.
         let (pending, pending_addresses) = watch::channel(address_file::read(path).unwrap_or_default());
         tasks.spawn_finite(
@@ -202,7 +202,7 @@ impl Supervisor {
         }
         // Respond to the pending requests before the node stops; from here on, clients ask other members.
         tokio::join!(self.service.finish(LAST_RESPONSES_TIMEOUT), node.finish(LAST_RESPONSES_TIMEOUT));
-        let _late = tokio::join!(timeout(RESPONSES_ARRIVE_TIMEOUT, quic.responses_arrived()), sleep(FRAMES_LEAVE));
+        let _late = tokio::join!(timeout(RESPONSES_ARRIVE_TIMEOUT, quic.responses_arrived()), sleep(FLUSH_DELAY));
         match timeout(STOP_TIMEOUT, node.shutdown()).await {
             Ok(reason) => report(reason).map_err(explained).and(ended),
             Err(_) => {
@@ -229,7 +229,7 @@ impl Supervisor {
 }
 
 /// Writes the high-water marks that `node` has seen to `path`. Never returns.
-async fn keep_witness(node: Node, path: PathBuf) {
+async fn persist_high_water_marks(node: Node, path: PathBuf) {
     let write = |bytes: Vec<u8>| {
         let path = path.clone();
         async move {
@@ -285,7 +285,7 @@ const LAST_POINT_TIMEOUT: Duration = Duration::from_secs(15);
 const LAST_RESPONSES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The time allowed for responses to other nodes to leave QUIC's buffers.
-const FRAMES_LEAVE: Duration = Duration::from_millis(50);
+const FLUSH_DELAY: Duration = Duration::from_millis(50);
 
 /// How long the last responses may take to arrive at clients. A client that died while a response was on its way delays
 /// a stop by this time.

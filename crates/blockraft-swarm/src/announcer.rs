@@ -120,7 +120,7 @@ impl Announcer {
         let receipts = self.receipts(&round.position);
         let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
         let mut work = PendingAnnouncements { earlier, ..PendingAnnouncements::default() };
-        let mut looks = interval(LOOK_PERIOD);
+        let mut looks = interval(POLL_PERIOD);
         let mut saved = RoundPosition::default();
         let mut resume = Instant::now();
         let mut looked = Instant::now();
@@ -338,7 +338,7 @@ const SUBJECT: &str = "announcing";
 
 const DIRECTORY_KINDS: [UnixFsKind; 2] = [UnixFsKind::Directory, UnixFsKind::HamtShard];
 
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(3);
 

@@ -112,7 +112,7 @@ impl ReadAhead {
     ) -> Option<()> {
         let mut decoder = CarDecoder::new(CarOptions { block_bytes_max: BLOCK_BYTES_MAX, ..CarOptions::default() });
         let mut in_vain = 0_usize;
-        while in_vain <= IN_VAIN_BYTES_MAX {
+        while in_vain <= WASTED_BYTES_MAX {
             let part = timeout(IDLE_TIME_MAX, body.next()).await.ok()??;
             file.state.lock().moved = Some(Instant::now());
             self.credit.fetch_sub(part.len() as i64, Ordering::Relaxed);
@@ -214,13 +214,13 @@ impl CarDownload {
     async fn stalled(&self) {
         let flows = || {
             let state = self.state.lock();
-            let stall_timeout = if state.early_bytes < EARLY_BYTES_MAX { STALL_TIMEOUT } else { LOOK_PERIOD };
+            let stall_timeout = if state.early_bytes < EARLY_BYTES_MAX { STALL_TIMEOUT } else { POLL_PERIOD };
             state.moved.is_some_and(|moved| moved.elapsed() < stall_timeout)
         };
         // Waits at least once, because the wants that drain the buffer may follow right after this one.
         let mut waits = self.state.lock().moved.is_some();
         while waits {
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_PERIOD).await;
             waits = flows();
         }
     }
@@ -245,7 +245,7 @@ const BLOCK_BYTES_MAX: usize = 1 << 20;
 const EARLY_BYTES_MAX: usize = 1 << 20;
 
 /// The most bytes of one file that may be outside expected blocks. These include the root and an incomplete block.
-const IN_VAIN_BYTES_MAX: usize = 2 << 20;
+const WASTED_BYTES_MAX: usize = 2 << 20;
 
 const FIRST_CREDIT: i64 = 4 << 20;
 
@@ -256,6 +256,6 @@ const EXPECTED_MAX: usize = 50_000;
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 
-const LOOK_PERIOD: Duration = Duration::from_millis(50);
+const POLL_PERIOD: Duration = Duration::from_millis(50);
 
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -226,7 +226,7 @@ pub(crate) fn fair() -> RunParameters {
         faults: Faults::NONE,
         fault_duration: 0,
         favourite: None,
-        strokes: Span { min: u64::MAX / 4, max: u64::MAX / 4 },
+        fault_counts: Span { min: u64::MAX / 4, max: u64::MAX / 4 },
         tick: TICK_MICROS,
         clock_permille: vec![1_000; 4],
         replica: ReplicaOptions { core: Config::default(), compaction, ..ReplicaOptions::default() },

@@ -206,7 +206,7 @@ coverage! {
     /// A request removed or replaced an acknowledged pin.
     AcknowledgedPinRemoved = "an acknowledged pin was removed",
     /// A removal took a pin, and left the pin with the other version of the CID.
-    OtherSpellingStayed = "a removal left the pin of the other spelling",
+    OtherCidVersionStayed = "a removal left the pin of the other spelling",
     /// A request command was committed again in a later term.
     RequestRepeated = "a request command was repeated in a later term",
     /// A request for a pin was committed again after the release of its pin.

@@ -86,7 +86,7 @@ impl HighWaterModel {
     }
 
     /// Notes that the rolled-back node has detected the rollback.
-    pub(crate) const fn convict(&mut self) {
+    pub(crate) const fn note_detected(&mut self) {
         if let Some(rolled_back) = &mut self.rolled_back {
             rolled_back.detection = RollbackDetection::FoundOut;
         }

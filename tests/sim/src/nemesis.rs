@@ -68,7 +68,7 @@ impl Nemesis {
         // A hunt is quick: a new leader is struck within the time of its first message and sync.
         let parameters = &env.parameters;
         let moments = Span { min: 100, max: parameters.latency.max + parameters.log_sync.max };
-        let delay = if self.prey > 0 { moments } else { parameters.strokes }.draw(&mut self.rng);
+        let delay = if self.prey > 0 { moments } else { parameters.fault_counts }.draw(&mut self.rng);
         env.after(delay, 0, None, EventKind::Stroke);
     }
 
@@ -262,7 +262,7 @@ impl Nemesis {
         // A run has only one recovery, which should meet packs if the run has a bucket.
         let is_due = env.bucket.as_ref().is_none_or(|it| it.model.tier.as_ref().is_some_and(|tier| tier.packs > 0));
         if may_strike && is_due && self.rng.permille(300) && self.admin.is_quorum(env, members, is_left) {
-            members[node].go_on_alone(env);
+            members[node].force_recovery_alone(env);
         }
     }
 

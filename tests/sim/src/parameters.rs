@@ -43,7 +43,7 @@ pub struct RunParameters {
     /// The fault that strikes as often as all others together, if any.
     pub favourite: Option<Fault>,
     /// Microseconds between two faults of the nemesis.
-    pub strokes: Span,
+    pub fault_counts: Span,
     /// Microseconds of a tick on an exact clock.
     pub tick: u64,
     /// The speed of every node's clock, in thousandths.
@@ -180,7 +180,7 @@ impl RunParameters {
             faults,
             favourite: bias.favourite().filter(|fault| faults.has(*fault)),
             fault_duration: limits.fault_duration.unwrap_or_else(|| rng.between(3_000_000, 8_000_000)),
-            strokes: Span { min: 5_000, max: rng.between(50_000, haste) },
+            fault_counts: Span { min: 5_000, max: rng.between(50_000, haste) },
             tick,
             clock_permille: (0..NODE_SLOTS_MAX).map(|_| drift(rng)).collect(),
             replica: ReplicaOptions {
@@ -321,13 +321,13 @@ impl RunParameters {
                 }
                 self.set_options(|options| options.election_ticks_max = options.election_ticks_min + 2);
             }
-            ScenarioBias::Members => self.strokes.max = rng.between(30_000, 120_000),
+            ScenarioBias::Members => self.fault_counts.max = rng.between(30_000, 120_000),
             ScenarioBias::Reads => {
                 self.keys = 2;
                 self.clients = limits.clients.unwrap_or(5).min(5);
                 self.think.max = 40_000;
                 self.mix = Mix { fresh_puts: 100, puts: 150, deletes: 200, surveys: 100, ..self.mix };
-                self.strokes = Span { min: 200_000, max: 900_000 };
+                self.fault_counts = Span { min: 200_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
                 compaction.entries_max = 4;
                 compaction.entries_kept = 3;
@@ -336,7 +336,7 @@ impl RunParameters {
                 self.mix.inline = 1_000;
                 self.exchange.inline_bytes_max = 400;
                 self.store_write.max = rng.between(100_000, 400_000);
-                self.strokes = Span { min: 300_000, max: 900_000 };
+                self.fault_counts = Span { min: 300_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
                 compaction.entries_max = 2;
                 compaction.entries_kept = 0;

@@ -78,7 +78,7 @@ impl PinAudit {
     pub(crate) fn pictures(&self) -> BTreeMap<PinId, PinPicture> {
         let picture = |id: &PinId, pin: &GradualPin| PinPicture {
             request: PinRequest {
-                root: pin.spelled_root(),
+                root: pin.root_with_cid_version(),
                 mode: pin.mode,
                 name: pin.name.clone(),
                 notes: pin.notes.clone(),

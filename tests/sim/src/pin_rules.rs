@@ -212,7 +212,7 @@ impl PinRules<'_> {
         for mode in &taken {
             self.remove_all(root, *mode, names, reach);
             if !self.gradual(PinRoot::any(root.dag_node()), *mode, names).is_empty() {
-                self.coverage.push(CoveragePoint::OtherSpellingStayed);
+                self.coverage.push(CoveragePoint::OtherCidVersionStayed);
             }
         }
         DagOutcome::PinsRemoved { widest: taken.first().copied() }

@@ -112,7 +112,7 @@ impl Requester {
                 let has_root = oracle.presence(dag.root.multihash()) == Presence::Present;
                 let filled = match outcome {
                     DagOutcome::PinComplete => PinFillOutcome::Complete,
-                    DagOutcome::PinGoesOn { .. } if self.rng.permille(100) => PinFillOutcome::InPart,
+                    DagOutcome::PinGoesOn { .. } if self.rng.permille(100) => PinFillOutcome::Partial,
                     DagOutcome::PinGoesOn { .. } => return Ok(()),
                     DagOutcome::PinStuck { .. } if has_root && oracle.lacks(dag.dag_node(), request.mode) => {
                         self.tasks.push_back(ClientOperation::Command(dag.link()));

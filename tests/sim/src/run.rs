@@ -190,11 +190,11 @@ fn quorum_alone(simulation: &mut Simulation, rng: &mut SeededRng) -> Result<(), 
     node_indices.sort_by_key(|node_index| !rotting.contains(node_index));
     let mut alone: Vec<usize> = Vec::new();
     for node_index in &node_indices {
-        let goes_on = |other: usize| {
+        let should_continue = |other: usize| {
             let is_whole = members[other].is_living() && !env.shadows.is_recovering(other);
             other != *node_index && is_whole && !alone.contains(&other)
         };
-        if nemesis.admin.is_quorum(env, members, goes_on) {
+        if nemesis.admin.is_quorum(env, members, should_continue) {
             alone.push(*node_index);
         }
     }
@@ -391,7 +391,7 @@ fn read_probe(simulation: &mut Simulation, node_index: usize, name: Multihash) -
 }
 
 /// All faults, with the counts of a report.
-pub fn strokes(struck: &[u64]) -> impl Iterator<Item = (Fault, u64)> {
+pub fn fault_counts(struck: &[u64]) -> impl Iterator<Item = (Fault, u64)> {
     Fault::ALL.into_iter().zip(struck.to_vec())
 }
 

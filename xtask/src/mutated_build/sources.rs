@@ -138,7 +138,7 @@ fn remove_others(dir: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
 
 /// The variable that names a directory. When a mutated text first runs, the mutation's name is appended to the file of
 /// the package under test there.
-pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
+pub(crate) const RECORD: &str = "XTASK_MUTATIONS_REACHED";
 
 const SWITCH: &str = r#"
 #[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod mutations {

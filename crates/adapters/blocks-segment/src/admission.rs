@@ -148,7 +148,7 @@ impl Segments {
         if batch.locate(multihash)?.is_none() {
             return Ok(Written::Absent);
         }
-        self.bury(batch, multihash)?;
+        self.append_tombstone(batch, multihash)?;
         Ok(Written::Deleted)
     }
 

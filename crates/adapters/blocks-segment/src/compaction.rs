@@ -229,7 +229,7 @@ impl Segments {
                 if !self.find_space(bytes)? {
                     return Ok(RecordOutcome::NoSpace);
                 }
-                self.bury(batch, &multihash)?;
+                self.append_tombstone(batch, &multihash)?;
                 Ok(RecordOutcome::Copied { bytes })
             }
             RecordKind::Block(multihash) => {

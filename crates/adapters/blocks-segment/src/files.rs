@@ -83,7 +83,7 @@ impl SegmentFiles {
         if let Some(file) = self.state.lock().touch(segment)? {
             return Ok(file);
         }
-        let file = self.make_way(|| self.disk.open(&file_name(segment)))?;
+        let file = self.open_evicting(|| self.disk.open(&file_name(segment)))?;
         self.keep(segment, file.clone());
         Ok(file)
     }
@@ -92,17 +92,17 @@ impl SegmentFiles {
     /// when the segment begins.
     pub(crate) fn create_after(&self, last: u64) -> io::Result<Arc<dyn DiskFile>> {
         let _spare = unless_missing(self.open_spare(last))?;
-        self.make_way(|| self.disk.create(&file_name(last + 1)))
+        self.open_evicting(|| self.disk.create(&file_name(last + 1)))
     }
 
     /// Opens the file of `segment` as many times as an index flush needs file descriptors. Closing these files frees
     /// the descriptors for the index.
     pub(crate) fn open_spare(&self, segment: u64) -> io::Result<Vec<Arc<dyn DiskFile>>> {
-        (0..SPARE_FILES).map(|_| self.make_way(|| self.disk.open(&file_name(segment)))).collect()
+        (0..SPARE_FILES).map(|_| self.open_evicting(|| self.disk.open(&file_name(segment)))).collect()
     }
 
     /// Opens a file. While too many files are open, closes cached ones and retries.
-    fn make_way(&self, open: impl Fn() -> io::Result<Arc<dyn DiskFile>>) -> io::Result<Arc<dyn DiskFile>> {
+    fn open_evicting(&self, open: impl Fn() -> io::Result<Arc<dyn DiskFile>>) -> io::Result<Arc<dyn DiskFile>> {
         loop {
             match open() {
                 Err(error) if are_too_many_open(&error) && self.close_oldest() => {}

@@ -181,7 +181,7 @@ impl BlockIndex {
 
     fn damaged(&self, what: &str) -> io::Error {
         if let Some(health) = &self.health {
-            health.condemn();
+            health.mark_damaged();
         }
         io::Error::new(io::ErrorKind::InvalidData, format!("a {what} of the block index is damaged"))
     }

@@ -224,7 +224,7 @@ impl StoreRecovery {
         };
         self.end_backfill(active.tail())?;
         self.hold_unread();
-        self.reader.set_lost(self.lost_stretches(active.tail()));
+        self.reader.set_lost(self.lost_ranges(active.tail()));
         let Self { disk, index, reader, options, checkpoint: covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
         Ok(Segments::from_parts(SegmentsInit { disk, index, reader, options, active, space, blocks, recovered }))
@@ -232,7 +232,7 @@ impl StoreRecovery {
 
     /// The ranges without readable records: the gaps, and everything past the end of each file. New records will be
     /// written from `tail` on.
-    fn lost_stretches(&self, tail: RecordPosition) -> BTreeMap<RecordPosition, u64> {
+    fn lost_ranges(&self, tail: RecordPosition) -> BTreeMap<RecordPosition, u64> {
         let gaps = self.recovered.gaps.iter().map(|&DamagedRange { segment, offset, bytes }| {
             (RecordPosition { segment, offset }, RecordPosition { segment, offset: offset + bytes }.min(tail).offset)
         });

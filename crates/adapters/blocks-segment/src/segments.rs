@@ -185,7 +185,7 @@ impl Segments {
 
     /// Whether a put was refused for lack of space, and none was admitted since.
     #[must_use]
-    pub fn is_tight(&self) -> bool {
+    pub fn should_delay_put(&self) -> bool {
         self.tight
     }
 
@@ -230,7 +230,11 @@ impl Segments {
     }
 
     /// Appends a tombstone.
-    pub(crate) fn bury(&mut self, batch: &mut IndexBatch, multihash: &Multihash) -> Result<(), StoreFailure> {
+    pub(crate) fn append_tombstone(
+        &mut self,
+        batch: &mut IndexBatch,
+        multihash: &Multihash,
+    ) -> Result<(), StoreFailure> {
         let kind = RecordKind::Tombstone(*multihash);
         let location = self.append(kind, &Bytes::new(), 0)?;
         batch.add_tombstone(multihash, location.segment)

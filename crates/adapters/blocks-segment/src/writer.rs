@@ -139,7 +139,7 @@ impl WriterThread {
                 }
                 WriterRequest::Flush { reply } => {
                     self.commit(&mut writes, &mut waiting);
-                    if self.segments.is_tight() && !self.segments.is_poisoned() {
+                    if self.segments.should_delay_put() && !self.segments.is_poisoned() {
                         self.reclaiming.push(reply);
                     } else {
                         let _ = reply.send(self.with_intact_index(Segments::flush));
@@ -209,7 +209,7 @@ impl WriterThread {
     }
 
     fn threshold(&self) -> CompactionThreshold {
-        if self.segments.is_tight() || !self.reclaiming.is_empty() {
+        if self.segments.should_delay_put() || !self.reclaiming.is_empty() {
             CompactionThreshold::Thorough
         } else {
             CompactionThreshold::Lazy

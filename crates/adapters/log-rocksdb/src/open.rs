@@ -283,8 +283,8 @@ pub(crate) fn open(
     let mut states = audit(&untouched).map_err(|error| audit_error(path, error))?;
     drop(untouched);
     let found: BTreeMap<GroupId, GroupRecord> = states.iter().map(record_of).collect();
-    let marks = testimonies(&directory)?;
-    confront(&mut states, &marks)?;
+    let marks = watermark_contents(&directory)?;
+    check_watermarks(&mut states, &marks)?;
     for (&group, state) in &states {
         if let Some(lost) = state.lost_tail {
             let left = state.last.position;
@@ -308,7 +308,7 @@ pub(crate) fn open(
 }
 
 /// Reads the watermark records of all groups in the directory.
-fn testimonies(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, WatermarkRecord>, OpenError> {
+fn watermark_contents(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, WatermarkRecord>, OpenError> {
     let path = directory.path();
     let io = |source| OpenError::Io { path: path.to_path_buf(), source };
     let mut marks = BTreeMap::new();
@@ -323,7 +323,7 @@ fn testimonies(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, Watermar
 }
 
 /// Compares the database with the acknowledged state, and records losses in the states of the groups.
-fn confront(
+fn check_watermarks(
     states: &mut BTreeMap<GroupId, LogState>,
     marks: &BTreeMap<GroupId, WatermarkRecord>,
 ) -> Result<(), OpenError> {
@@ -334,7 +334,7 @@ fn confront(
     }
     for (&group, mark) in marks {
         match states.get_mut(&group) {
-            Some(state) => confront_one(group, state, mark)?,
+            Some(state) => check_watermark(group, state, mark)?,
             None if mark.stage == CreationStage::Creating => {}
             None => return Err(OpenError::LostGroup { group, acknowledged: mark.position }),
         }
@@ -345,7 +345,7 @@ fn confront(
 /// The database is in its current or in an earlier state: replay may end early, but never skips a record. Term and vote
 /// are in the watermark before the node sends them in a response, so no acknowledged vote is lost with the end of the
 /// log.
-fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
+fn check_watermark(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
     let acknowledged = mark.hard_state;
     let found = state.hard_state;
     let is_older = found.term < acknowledged.term || found == HardState { voted_for: None, ..acknowledged };
@@ -367,7 +367,7 @@ fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) ->
         // The entry was compacted, and therefore committed, unless its index is past the end of the log.
         Some(_) | None => is_cut |= state.last.position.index < acknowledged.index,
     }
-    state.lost_tail = mark.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term));
+    state.lost_tail = mark.lost_tail.filter(|lost| !lost.is_recovered_by(state.last.position.term));
     if is_cut {
         state.lose_tail(acknowledged.index);
     }

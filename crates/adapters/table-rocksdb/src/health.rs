@@ -48,7 +48,7 @@ impl DatabaseHealth {
             match read() {
                 Err(error) if is_of_device(&error.source) && self.does_disk_work() => {
                     if repeats == REPEATS_MAX {
-                        self.condemn();
+                        self.mark_damaged();
                         return Err(error);
                     }
                     repeats += 1;
@@ -66,7 +66,7 @@ impl DatabaseHealth {
         // RocksDB also reports a file that it can't reach as corruption.
         let passes = PASSING.iter().any(|errno| names(cause, *errno));
         if !passes && (is_wrong || names(cause, Errno::NOENT)) {
-            self.condemn();
+            self.mark_damaged();
         }
     }
 
@@ -89,7 +89,7 @@ impl DatabaseHealth {
     }
 
     /// Records that the database is damaged.
-    pub fn condemn(&self) {
+    pub fn mark_damaged(&self) {
         // Without the file, the next process finds the damage again.
         let _ = File::options().append(true).create(true).open(self.marker());
         self.is_damaged.store(true, Ordering::Release);

@@ -122,7 +122,7 @@ impl LogState {
     }
 
     fn make_good(&mut self, term: Term) {
-        self.lost_tail.take_if(|lost| lost.is_made_good_by(term));
+        self.lost_tail.take_if(|lost| lost.is_recovered_by(term));
     }
 
     /// Sets the hard state.

@@ -21,7 +21,7 @@ impl LostTail {
     /// This is the case if `term` is later than every term in which the member sent messages about the lost entries.
     /// The module `recovery` of `blockraft-core` explains why.
     #[must_use]
-    pub const fn is_made_good_by(self, term: Term) -> bool {
+    pub const fn is_recovered_by(self, term: Term) -> bool {
         self.term.0 < term.0
     }
 }

@@ -108,7 +108,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
         if matches!(page, Err(DagError::HeldByImport)) && waited_seconds < wait_seconds {
             if waited_seconds == 0 {
                 let remark = format!("Blocks are being imported or pinned: waiting up to {wait_seconds} s.");
-                let advice = how_to_go_on(client).await;
+                let advice = resume_advice(client).await;
                 tally.suspend(|| output.remark(format_args!("{remark} {advice}")));
             }
             sleep(Duration::from_secs(1)).await;
@@ -116,7 +116,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
             continue;
         }
         waited_seconds = 0;
-        let advice = if matches!(page, Err(DagError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
+        let advice = if matches!(page, Err(DagError::HeldByImport)) { Some(resume_advice(client).await) } else { None };
         let page = page.map_err(|error| CommandError { hint: removed.or(advice), ..failure(&error) })?;
         all.blocks += page.blocks;
         all.bytes += page.bytes;
@@ -130,7 +130,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
 }
 
 /// Names the first incomplete pins, and the commands that let GC resume. The node's refusal doesn't name any pin.
-async fn how_to_go_on(client: &Client) -> String {
+async fn resume_advice(client: &Client) -> String {
     let mut pins = client.pin_set().list();
     let mut found = Vec::new();
     let search = async {

@@ -217,7 +217,8 @@ async fn write_all(
 ) -> Result<Exit, CommandError> {
     let RequestedBlocks { cids, consistency } = *blocks;
     let reachability = Reachability::default();
-    let getting = reachability.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
+    let getting =
+        reachability.while_reachable(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
     let mut exit = Exit::Done;
     while let Some((cid, got)) = getting.next().await {

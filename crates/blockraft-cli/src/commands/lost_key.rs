@@ -9,7 +9,9 @@ use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 use blockraft_input::text;
 use blockraft_server::certificates::CaDirectory;
 use blockraft_server::internal::client_records::{keys_to_revoke, members_without_records};
-use blockraft_server::revoked_keys::{LOST_KEYS, LOST_KEYS_MAX, RevokedKeyRecord, holder, key_of, reference_name};
+use blockraft_server::revoked_keys::{
+    REVOKED_KEYS_MAX, REVOKED_KEYS_PREFIX, RevokedKeyRecord, holder, key_of, reference_name,
+};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -121,8 +123,8 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
         check_members(&client, &keys).await?;
     }
     let listed = listed(&client, output).await?;
-    if listed.len() + keys.len() > LOST_KEYS_MAX {
-        let message = format!("the list has {} keys, and may have {LOST_KEYS_MAX}", listed.len());
+    if listed.len() + keys.len() > REVOKED_KEYS_MAX {
+        let message = format!("the list has {} keys, and may have {REVOKED_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
         return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
@@ -263,7 +265,7 @@ async fn listed(client: &Client, output: &Output) -> Result<Vec<RevokedKeyEntry>
     let mut keys = Vec::new();
     let mut after = None;
     loop {
-        let page = client.references(LOST_KEYS, after.as_deref(), u32::MAX, Consistency::Linearizable).await;
+        let page = client.references(REVOKED_KEYS_PREFIX, after.as_deref(), u32::MAX, Consistency::Linearizable).await;
         let page = page.map_err(|error| failure(&error))?;
         for reference in page.references {
             let target = ReferenceTarget(reference.current.target);

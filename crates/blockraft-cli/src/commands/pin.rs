@@ -254,7 +254,7 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
     let mut is_incomplete = false;
     let pins = arguments.pin_set(&client).expiring(deadline.map(|it| it.time));
     let reachability = Reachability::default();
-    let mut cids = core::pin::pin!(reachability.while_there(&roots));
+    let mut cids = core::pin::pin!(reachability.while_reachable(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {

@@ -31,7 +31,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
     let client = arguments.connection.connect().await?;
     let asked = &client;
     let reachability = Reachability::default();
-    let deleting = reachability.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
+    let deleting =
+        reachability.while_reachable(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
     let mut exit = Exit::Done;
     let mut held = None;

@@ -55,7 +55,8 @@ pub(super) async fn look(
     mut print: impl FnMut(StatResult<'_>, &mut Output) -> Result<(), CommandError>,
 ) -> Result<Exit, CommandError> {
     let reachability = Reachability::default();
-    let looking = reachability.while_there(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
+    let looking =
+        reachability.while_reachable(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
     let mut looking = std::pin::pin!(looking.buffered(LOOKS_AHEAD));
     let mut exit = Exit::Done;
     while let Some((cid, found)) = looking.next().await {

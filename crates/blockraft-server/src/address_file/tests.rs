@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use blockraft_client::ClientConfig;
 use blockraft_types::{Membership, NodeId};
 
-use super::{MemberAddresses, read, strike_out, tell};
+use super::{MemberAddresses, read, remove_known, tell};
 use crate::address::parse;
 use crate::certificates::CaDirectory;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
@@ -58,7 +58,7 @@ fn what_the_cluster_knows_is_struck_out_and_the_last_line_takes_the_file_along()
         ..Membership::default()
     };
     let left = |before: &Membership, now: &Membership| -> BTreeSet<u64> {
-        strike_out(&dir, NodeId(1), before, now).unwrap().keys().map(|node| node.0).collect()
+        remove_known(&dir, NodeId(1), before, now).unwrap().keys().map(|node| node.0).collect()
     };
     let old = known(member_addresses([(1, "10.0.0.1:1"), (2, "10.0.0.2:1")]));
     assert_eq!(left(&old, &old), [1, 2, 3].into(), "that was known when the directory was told");

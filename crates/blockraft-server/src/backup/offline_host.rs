@@ -64,7 +64,7 @@ impl TieringHost for OfflineHost {
         rand::random()
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         // The result can be ignored: the caller notices if the work didn't finish.
         drop(spawn_blocking(work).await);
     }

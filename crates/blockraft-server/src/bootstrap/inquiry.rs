@@ -110,7 +110,7 @@ pub(crate) async fn ask(
         ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
         _ => anyhow!(error),
     })?;
-    let result = timeout(RESPONSE_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
+    let result = timeout(RESPONSE_TIMEOUT, connection.request(Bytes::from_static(INQUIRY_HEAD), Bytes::new())).await;
     connection.close().await;
     let result = result.ok().with_context(|| format!("no answer from {address} in time"))?;
     toml::from_slice(&result?.0)
@@ -132,7 +132,7 @@ pub(crate) fn responder(
     // The error can be ignored: a member with an unreadable plan wouldn't have started.
     let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {
-        if head != QUESTION {
+        if head != INQUIRY_HEAD {
             return None;
         }
         let ActiveMembership { membership, membership_status: status, index, .. } = memberships.borrow().clone();
@@ -157,6 +157,6 @@ pub(crate) fn responder(
 }
 
 /// The head of the inquiry request.
-pub(crate) const QUESTION: &[u8] = b"blockraft inquiry 1";
+pub(crate) const INQUIRY_HEAD: &[u8] = b"blockraft inquiry 1";
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

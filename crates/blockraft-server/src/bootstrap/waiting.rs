@@ -22,7 +22,7 @@ use tracing::{info, warn};
 use crate::address::{NO_PEERS, listening_for};
 use crate::address_file::MemberAddresses;
 use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep, InquiryRound};
-use crate::bootstrap::inquiry::{self, EmptyMember, InquiryResponse, QUESTION, RunningMember};
+use crate::bootstrap::inquiry::{self, EmptyMember, INQUIRY_HEAD, InquiryResponse, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::bootstrap::unfinished_data_dir::UnfinishedDataDir;
 use crate::bootstrap::vetoes;
@@ -125,7 +125,7 @@ async fn respond_during<T>(
 
 async fn respond(questions: ClientListener, own: &InquiryResponse) {
     while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
-        match own.encode().filter(|_| header == QUESTION) {
+        match own.encode().filter(|_| header == INQUIRY_HEAD) {
             Some(head) => drop(responder.respond(head, Bytes::new()).await),
             None => responder.refuse(),
         }

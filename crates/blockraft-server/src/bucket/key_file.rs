@@ -114,7 +114,7 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
     let name = GROUPS
         .into_iter()
         .flatten()
-        .chain(&WITHOUT_BEARING)
+        .chain(&IGNORED_VARIABLES)
         .find(|known| known.eq_ignore_ascii_case(name.trim()))
         .ok_or(
             "has an unknown name: use AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, \
@@ -166,7 +166,7 @@ const GROUPS: [&[&str]; 14] = [
 
 /// Variables that AWS's tools write beside the keys, and that a node can safely ignore. Other unknown names may be
 /// typos.
-const WITHOUT_BEARING: [&str; 6] = [
+const IGNORED_VARIABLES: [&str; 6] = [
     "AWS_ACCOUNT_ID",
     "AWS_CREDENTIAL_EXPIRATION",
     "AWS_DEFAULT_OUTPUT",

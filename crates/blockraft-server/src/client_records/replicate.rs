@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 use crate::certificates::{ADMIN_DIR, CaDirectory, ISSUED};
 use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
 use crate::own_references::{self, ReferenceListing};
-use crate::revoked_keys::LOST_KEYS;
+use crate::revoked_keys::REVOKED_KEYS_PREFIX;
 use crate::{durable_file, file_access};
 
 /// Runs until the node stops. Writes nothing while the volume and the cluster agree.
@@ -79,7 +79,7 @@ impl RecordReplicator {
         let consistency = if self.is_caught_up { Consistency::Local } else { Consistency::Linearizable };
         let listing = own_references::list(&self.node, KEYS, consistency).await?;
         self.is_caught_up = true;
-        let revoked = own_references::list(&self.node, LOST_KEYS, Consistency::Local).await?;
+        let revoked = own_references::list(&self.node, REVOKED_KEYS_PREFIX, Consistency::Local).await?;
         let copied = self.copy(&listing, &revoked).await;
         if let Err(error) = &copied {
             self.warn(&format!("{error:#}"));
@@ -218,7 +218,7 @@ fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Err
 }
 
 /// The maximum number of client keys that a cluster records. It equals the number of keys that a cluster can revoke.
-const RECORDS_MAX: usize = crate::revoked_keys::LOST_KEYS_MAX;
+const RECORDS_MAX: usize = crate::revoked_keys::REVOKED_KEYS_MAX;
 
 /// The maximum number of records that a member adds before it counts them again. A member can exceed the limit by at
 /// most this number.

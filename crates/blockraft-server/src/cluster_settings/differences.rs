@@ -10,7 +10,7 @@ use blockraft_node::internal::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::records::{NO_GATEWAY, STANCES, SettingReport};
+use crate::cluster_settings::records::{NO_GATEWAY, SETTING_REPORTS_PREFIX, SettingReport};
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
@@ -21,10 +21,10 @@ use crate::settings::shared::{DENYLIST, KEYS};
 /// # Errors
 /// A request failed.
 pub async fn differences(client: &Client, nodes: &[QueriedMember]) -> Result<Vec<String>, DagError> {
-    let records = listed(client, STANCES, Consistency::Local).await?;
+    let records = listed(client, SETTING_REPORTS_PREFIX, Consistency::Local).await?;
     let heads = listed(client, SETTINGS, Consistency::Local).await?;
     let marks = listed(client, NO_GATEWAY, Consistency::Local).await?;
-    let stances = |node: NodeId| Some((node, record(&records, &format!("{STANCES}{}", node.0))?));
+    let stances = |node: NodeId| Some((node, record(&records, &format!("{SETTING_REPORTS_PREFIX}{}", node.0))?));
     let members = nodes.iter().filter_map(|(member, _)| stances(member.node));
     let is_set =
         |key: &str| record::<KeyRecord>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());

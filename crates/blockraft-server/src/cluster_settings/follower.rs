@@ -113,7 +113,7 @@ impl SettingsFollower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(SettingsCache::clone(&follower.known.kept), None).await;
+            follower.apply_settings(SettingsCache::clone(&follower.known.kept), None).await;
         }
         let loads: Vec<_> = follower.pending.values().map(|pending| Arc::clone(&pending.load)).collect();
         for load in loads {
@@ -225,7 +225,7 @@ impl SettingsFollower {
             kept.values.insert(key.clone(), load.placeholder.clone());
             self.copied.insert(key.clone(), load.placeholder.clone());
         }
-        self.obey(kept, loaded.ok().map(|list| (key.clone(), list))).await;
+        self.apply_settings(kept, loaded.ok().map(|list| (key.clone(), list))).await;
         if !self.lists.contains_key(key) {
             // The member's copy is unreadable too.
             self.pending.insert(key.clone(), pending);
@@ -304,7 +304,7 @@ impl SettingsFollower {
             self.runs = read;
             self.pending = pending;
             self.unreadable = problems;
-            self.obey(SettingsCache { changed: found.changed.0, values }, None).await;
+            self.apply_settings(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request is waiting now, so check the stored values. The next pass reports a damaged value, which a new
             // member couldn't read.
@@ -400,7 +400,7 @@ impl SettingsFollower {
         Ok(true)
     }
 
-    async fn obey(&mut self, kept: SettingsCache, long: Option<(String, LongDenylist)>) {
+    async fn apply_settings(&mut self, kept: SettingsCache, long: Option<(String, LongDenylist)>) {
         let mut problems = self.unreadable.clone();
         let mut untried = BTreeSet::new();
         for (key, pending) in &self.pending {

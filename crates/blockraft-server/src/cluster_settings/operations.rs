@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, list_text, remove_list, replace_list};
 use crate::cluster_settings::in_force::until_in_force;
 use crate::cluster_settings::list_file::FILE_RULE;
-use crate::cluster_settings::records::{STANCES, SettingReport};
+use crate::cluster_settings::records::{SETTING_REPORTS_PREFIX, SettingReport};
 use crate::cluster_settings::values::{
     ClusterSettingError, SettingReferences, failed, listed, read, remove, text, write,
 };
@@ -197,7 +197,7 @@ async fn write_sites(
 
 /// Whether a member reports sites from its settings file or environment.
 async fn has_own_sites(client: &Client) -> Result<bool, DagError> {
-    let records = listed(client, STANCES, Consistency::Linearizable).await?;
+    let records = listed(client, SETTING_REPORTS_PREFIX, Consistency::Linearizable).await?;
     let members = records
         .into_iter()
         .filter_map(|listed| ReferenceTarget(listed.current.target).record::<Vec<SettingReport>>().ok());

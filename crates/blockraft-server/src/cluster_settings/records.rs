@@ -14,7 +14,7 @@ pub(super) struct SettingReport {
 }
 
 /// The prefix of the references with the members' setting reports. The node id follows.
-pub(super) const STANCES: &str = Reserved::MemberSettings.prefix();
+pub(super) const SETTING_REPORTS_PREFIX: &str = Reserved::MemberSettings.prefix();
 
 /// A reference prefix, followed by the node id. The reference exists while the member has sites to serve, but no
 /// gateway.

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, SettingReport};
+use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, SETTING_REPORTS_PREFIX, SettingReport};
 use crate::settings::shared::{ClusterValues, DENYLIST, KEYS};
 
 pub(super) struct SettingsReporter {
@@ -44,16 +44,25 @@ impl SettingsReporter {
             {
                 debug!(%error, "own_settings_not_recorded");
             }
-            sleep(LOOK_PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     async fn report(&self) -> Result<(), anyhow::Error> {
         let node = &self.node;
-        let records = node.references(STANCES.to_owned(), None, usize::MAX, Consistency::Local).await?.value.references;
-        let members: Vec<String> =
-            node.memberships().borrow().membership.members().map(|(id, _)| format!("{STANCES}{}", id.0)).collect();
-        let name = Label::new(format!("{STANCES}{}", node.status().node().0))?;
+        let records = node
+            .references(SETTING_REPORTS_PREFIX.to_owned(), None, usize::MAX, Consistency::Local)
+            .await?
+            .value
+            .references;
+        let members: Vec<String> = node
+            .memberships()
+            .borrow()
+            .membership
+            .members()
+            .map(|(id, _)| format!("{SETTING_REPORTS_PREFIX}{}", id.0))
+            .collect();
+        let name = Label::new(format!("{SETTING_REPORTS_PREFIX}{}", node.status().node().0))?;
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
         let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.setting_report(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
@@ -123,4 +132,4 @@ impl SettingsReporter {
     }
 }
 
-const LOOK_PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ use crate::native::lifetimes;
 use crate::native::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::native::owners;
 use crate::native::pin_lists;
-use crate::native::pinning::{self, DagOperationOutcome, undone};
+use crate::native::pinning::{self, DagOperationOutcome, write_failure_response};
 use crate::native::references;
 use crate::native::served_node::ServedNode;
 
@@ -85,7 +85,7 @@ async fn in_session(served: &ServedNode, request_id: RequestId, change: DagChang
         DagChange::EndImport(import) => import_found(served, served.node.end_import_in(request_id, import).await),
         DagChange::AddPin(cid, options) => match served.node.pin_set().prepare_root(&cid).await {
             Ok(root) => pinning::add(served, request_id, root, &options).await,
-            Err(error) => undone(served, &error),
+            Err(error) => write_failure_response(served, &error),
         },
         DagChange::RemovePins(cid, options) => {
             pinning::remove(served, request_id, PinRoot::for_cid(&cid), &options).await
@@ -184,7 +184,7 @@ fn import_refused(served: &ServedNode, error: &ImportError) -> DagOperationOutco
     match error {
         ImportError::TooMany => Ok((at, DagResult::ImportsFull)),
         ImportError::Expired => Ok((at, DagResult::ImportExpired)),
-        ImportError::Write(error) => undone(served, error),
+        ImportError::Write(error) => write_failure_response(served, error),
         _ => Err(Refusal::OutcomeUnknown),
     }
 }

@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::{self as catalog, ForeignOutcome};
 use blockraft_node::{
     Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, NotProposedReason, Outcome,
-    ReadError, ReadResponse as NodeAnswer, WriteError, Written,
+    ReadError, ReadResponse as NodeResponse, WriteError, Written,
 };
 use blockraft_protocol::client::{
     BlockPresence, ChangeMembersOutcome, Consistency, DeleteOutcome, GetResult, GiveUpReason, LeaderHint, ListCursor,
@@ -113,7 +113,7 @@ async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Ve
             }
         }
     }
-    let NodeAnswer { value: present, position } = batch.finish_put().await.map_err(|error| unread(served, &error))?;
+    let NodeResponse { value: present, position } = batch.finish_put().await.map_err(|error| unread(served, &error))?;
     match present.iter().position(|is_present| !is_present) {
         Some(index) => Err(lacks(index)),
         None => Ok((position, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; present.len()] })),
@@ -179,7 +179,7 @@ async fn get(
     let count = lengths.iter().take_while(fits).count();
     let mut read = reads::first_blocks(served, &batch, count).await.map_err(|error| unread(served, &error))?;
     read.resize(lengths.len(), GetResult::LeftOut);
-    let NodeAnswer { value: present, position } = batch.finish().await.map_err(|error| unread(served, &error))?;
+    let NodeResponse { value: present, position } = batch.finish().await.map_err(|error| unread(served, &error))?;
     let found = |(found, is_present): (GetResult, bool)| match found {
         GetResult::LeftOut => GetResult::LeftOut,
         _ if !is_present => GetResult::Absent,
@@ -210,7 +210,7 @@ async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeC
             .node
             .stat(*multihash, consistency)
             .await
-            .map(|result| NodeAnswer { value: vec![result.value], position: result.position }),
+            .map(|result| NodeResponse { value: vec![result.value], position: result.position }),
         multihashes => served.node.stat_many(multihashes, consistency).await,
     };
     let rows = rows.map_err(|error| unread(served, &error))?;

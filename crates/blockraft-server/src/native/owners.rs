@@ -8,7 +8,7 @@ use blockraft_protocol::client::{DagResult, ListedOwner, PinTerms};
 use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
-use crate::native::pinning::{DagOperationOutcome, added, refused, undone};
+use crate::native::pinning::{DagOperationOutcome, added, refused, write_failure_response};
 use crate::native::served_node::ServedNode;
 
 /// The pins of an owner, or all pins.
@@ -149,7 +149,7 @@ fn parse(owner: &str) -> Result<Owner, PinError> {
 
 fn unchanged(served: &ServedNode, error: OwnerError) -> DagOperationOutcome {
     match error {
-        OwnerError::Write(error) => undone(served, &error),
+        OwnerError::Write(error) => write_failure_response(served, &error),
         error => Ok((served.node.status().last_applied(), DagResult::PinRefused { reason: error.to_string() })),
     }
 }

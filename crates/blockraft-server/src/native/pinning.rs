@@ -50,14 +50,17 @@ pub(crate) fn refused(served: &ServedNode, error: PinError) -> DagOperationOutco
             let missing = missing.iter().map(|missing| told(missing.dag_node)).take(MISSING_MAX).collect();
             Ok((position, DagResult::PinIncomplete { missing }))
         }
-        PinError::Write(error) => undone(served, &error),
+        PinError::Write(error) => write_failure_response(served, &error),
         PinError::Read(error) => Err(unread(served, &error)),
         error => Ok((served.node.status().last_applied(), DagResult::PinRefused { reason: sentence(&error) })),
     }
 }
 
 /// The response to a failed write that needs all members to run a recent release.
-pub(crate) fn undone(served: &ServedNode, error: &WriteError) -> Result<(Position, DagResult), Refusal> {
+pub(crate) fn write_failure_response(
+    served: &ServedNode,
+    error: &WriteError,
+) -> Result<(Position, DagResult), Refusal> {
     match error {
         WriteError::MemberTooOld { node } => {
             Ok((served.node.status().last_applied(), DagResult::MemberTooOld { node: *node }))

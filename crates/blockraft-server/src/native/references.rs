@@ -10,7 +10,7 @@ use blockraft_protocol::client::{Consistency, DagResult, GiveUpReason, Refusal};
 use blockraft_types::{ImportId, Position, RequestId};
 
 use crate::native::operations::{at, unread};
-use crate::native::pinning::{DagOperationOutcome, undone};
+use crate::native::pinning::{DagOperationOutcome, write_failure_response};
 use crate::native::served_node::ServedNode;
 
 pub(crate) async fn read(
@@ -53,7 +53,7 @@ pub(crate) async fn change(served: &ServedNode, request_id: RequestId, change: R
         Ok(position) => Ok((position, DagResult::ReferenceChanged)),
         Err(ReferenceError::Differs { position }) => Ok((position, DagResult::ReferenceDiffers)),
         Err(ReferenceError::NotPinned) => Ok((served.node.status().last_applied(), not_pinned())),
-        Err(ReferenceError::Write(error)) => undone(served, &error),
+        Err(ReferenceError::Write(error)) => write_failure_response(served, &error),
         Err(_) => Err(Refusal::OutcomeUnknown),
     }
 }
@@ -62,7 +62,7 @@ pub(crate) async fn change(served: &ServedNode, request_id: RequestId, change: R
 pub(crate) async fn require_denylists_version(served: &ServedNode) -> DagOperationOutcome {
     match Box::pin(served.node.require_version(catalog::ClusterVersion::Denylists)).await {
         Ok(()) => Ok((served.node.status().last_applied(), DagResult::ReferenceChanged)),
-        Err(error) => undone(served, &error),
+        Err(error) => write_failure_response(served, &error),
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) async fn publish(
         Err(PublishError::ReferenceDiffers) => Ok((at(), DagResult::ReferenceDiffers)),
         Err(PublishError::ImportExpired) => Ok((at(), DagResult::ImportExpired)),
         Err(PublishError::PinAbsent | PublishError::PinIncomplete) => Ok((at(), not_pinned())),
-        Err(PublishError::Write(error)) => undone(served, &error),
+        Err(PublishError::Write(error)) => write_failure_response(served, &error),
         Err(_) => Err(Refusal::OutcomeUnknown),
     }
 }

@@ -107,7 +107,7 @@ impl ServiceSettings {
             has_api,
             "http_api, for example http_api = \"127.0.0.1:5001\"",
         )?;
-        require(&OF_THE_GATEWAY, has_gateway, GATEWAY)
+        require(&GATEWAY_KEYS, has_gateway, GATEWAY)
     }
 
     /// Uses `keys`, of which those in `given` were set. Relative paths start at `dir`.
@@ -136,7 +136,7 @@ impl ServiceSettings {
             renew_from: path(&mut keys.renew_from),
             shutdown_delay: seconds_or(&mut keys.shutdown_delay_seconds, Duration::ZERO),
             drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
-            names_http: given.iter().any(|key| OF_EXPOSURE.contains(key)),
+            names_http: given.iter().any(|key| EXPOSURE_KEYS.contains(key)),
             unset_http_addresses: ["http_api", "http_gateway"].into_iter().filter(|key| !given.contains(key)).collect(),
             http_api: keys.http_api.get_or_insert(HttpEndpoint::Off).address(),
             http_gateway: keys.http_gateway.get_or_insert(HttpEndpoint::Off).address(),
@@ -246,10 +246,10 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";
 
 /// The settings that turn off the default addresses, which need no token and so must never appear by surprise.
-const OF_EXPOSURE: [&str; 6] =
+const EXPOSURE_KEYS: [&str; 6] =
     ["http_api", "http_gateway", "http_certificate", "http_key", "http_public_reads", "http_insecure"];
 
 /// The settings that have no effect on a node without a gateway.
-const OF_THE_GATEWAY: [&str; 5] =
+const GATEWAY_KEYS: [&str; 5] =
     ["http_public_shared", "http_subdomain_hosts", "http_sites", "http_cors", "http_gateway_url"];
 const GATEWAY: &str = "http_gateway, for example http_gateway = \"127.0.0.1:8080\"";

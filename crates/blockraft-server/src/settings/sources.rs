@@ -68,10 +68,10 @@ impl SettingOverrides {
             let is_service_link = variable.contains("_PORT") || variable.contains("_SERVICE_HOST");
             if SettingKeys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
                 self.values.entry(key).or_insert((SettingSource::Variable(variable), text));
-            } else if !is_service_link && !OF_THE_PROGRAM.contains(&key.as_str()) {
+            } else if !is_service_link && !CLI_VARIABLES.contains(&key.as_str()) {
                 // The variable of --encryption-key isn't named after the option.
                 let meant =
-                    if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &OF_THE_PROGRAM) };
+                    if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &CLI_VARIABLES) };
                 let advice = advice(meant.map(|key| format!("{PREFIX}{}", key.to_uppercase())));
                 warn!(variable, advice, "variable_names_no_setting");
                 self.warnings.push(format!("{} names no setting; {advice}", variable.escape_debug()));
@@ -224,7 +224,7 @@ const PREFIX: &str = "BLOCKRAFT_";
 const FORCE_PRIVATE_NETWORK: &str = "LIBP2P_FORCE_PNET";
 
 /// The variables that the program `blockraft` reads for its arguments.
-const OF_THE_PROGRAM: [&str; 10] = [
+const CLI_VARIABLES: [&str; 10] = [
     "backup_key_file",
     "bucket_credentials_file",
     "client",

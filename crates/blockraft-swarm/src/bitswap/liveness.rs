@@ -37,7 +37,7 @@ impl SenderLiveness {
     }
 
     /// Whether messages are arriving or arrived recently, so that a ping may be queued behind them.
-    pub(crate) fn is_beating(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.arriving.load(Ordering::Relaxed) > 0 || self.heard.lock().elapsed() < BEAT_TIME
     }
 

@@ -113,7 +113,7 @@ impl BitswapPeer {
             ping::Failure::Unsupported => false,
         };
         let is_newest = self.connections.lock().last().is_some_and(|(id, _)| *id == connection);
-        let is_busy = self.is_reading() || self.served.lock().elapsed() < DRAIN_TIME || self.liveness.is_beating();
+        let is_busy = self.is_reading() || self.served.lock().elapsed() < DRAIN_TIME || self.liveness.is_active();
         is_late && !(is_newest && is_busy)
     }
 

@@ -71,7 +71,7 @@ impl ReceiveBudget {
             filled += tokio::select! {
                 biased;
                 read = liveness.fill(stream, rest, |part| self.meter.lock().add(part)) => read?,
-                () = self.outstayed(), if whole.is_some() => return Err(io::ErrorKind::ResourceBusy.into()),
+                () = self.until_blocking_others(), if whole.is_some() => return Err(io::ErrorKind::ResourceBusy.into()),
             };
         }
         bytes.truncate(filled);
@@ -88,7 +88,7 @@ impl ReceiveBudget {
     }
 
     /// Resolves when other messages wait for memory, although this node's link could carry much more.
-    async fn outstayed(&self) {
+    async fn until_blocking_others(&self) {
         loop {
             crowded(&self.blocks_budget).await;
             if self.meter.lock().is_far_below_peak() {

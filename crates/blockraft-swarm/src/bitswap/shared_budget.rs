@@ -10,10 +10,10 @@ use tokio::time::sleep;
 pub(crate) async fn crowded(budget: &Semaphore) {
     sleep(CROWDED_TIME_MAX).await;
     while budget.available_permits() > 0 {
-        sleep(LOOK_PERIOD).await;
+        sleep(POLL_PERIOD).await;
     }
 }
 
 const CROWDED_TIME_MAX: Duration = Duration::from_secs(10);
 
-const LOOK_PERIOD: Duration = Duration::from_millis(500);
+const POLL_PERIOD: Duration = Duration::from_millis(500);

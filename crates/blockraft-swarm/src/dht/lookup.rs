@@ -97,7 +97,7 @@ impl DhtLookup {
             }
             counted += 1;
         }
-        match unasked.filter(|_| young < SIDE_BY_SIDE_MAX) {
+        match unasked.filter(|_| young < CONCURRENCY_MAX) {
             Some(peer) => peer.ask(&mut self.requests),
             None => wake.map_or(LookupAction::End, LookupAction::Wait),
         }
@@ -202,7 +202,7 @@ impl LookupCandidate {
 pub(crate) const RESPONSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// The most requests to the closest peers that were sent within the last [`REQUEST_STAGGER`].
-const SIDE_BY_SIDE_MAX: usize = 10;
+const CONCURRENCY_MAX: usize = 10;
 
 const REQUEST_STAGGER: Duration = Duration::from_millis(300);
 

@@ -224,7 +224,7 @@ impl NamePublisher {
         let mut keys = BTreeMap::new();
         let mut keys_read = None::<(Instant, usize)>;
         let mut keyless = BTreeSet::new();
-        let mut looks = interval(LOOK_PERIOD);
+        let mut looks = interval(POLL_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
@@ -255,7 +255,7 @@ impl NamePublisher {
             }
             keys.retain(|id, _| all.contains_key(id));
             for (id, bound) in all {
-                let Some(key) = keys.get(&id).filter(|_| running.len() < SIDE_BY_SIDE_MAX) else { continue };
+                let Some(key) = keys.get(&id).filter(|_| running.len() < CONCURRENCY_MAX) else { continue };
                 let sequence = bound.current(&self.node).await.ok().map(|current| current.sequence);
                 let is_due = |last: &PublishAttempt| {
                     last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now())
@@ -319,10 +319,10 @@ const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 /// Shorter than the native client's timeout.
 const FIRST_RECORD_TIMEOUT: Duration = Duration::from_secs(80);
 
-const LOOK_PERIOD: Duration = Duration::from_millis(500);
+const POLL_PERIOD: Duration = Duration::from_millis(500);
 
 const KEYS_PERIOD: Duration = Duration::from_secs(2);
 
-const SIDE_BY_SIDE_MAX: usize = 16;
+const CONCURRENCY_MAX: usize = 16;
 
 const ATTEMPTS_MAX: usize = 8;

@@ -23,7 +23,7 @@ use crate::supplier::BlockSupplier;
 pub(super) struct FetchSchedule {
     /// The oldest first.
     needs: BTreeMap<NeedId, NeededBlock>,
-    lanes: BTreeMap<LaneId, SupplierLane>,
+    lanes: BTreeMap<LaneId, SupplierEntry>,
     last_id: u64,
 }
 
@@ -71,7 +71,7 @@ struct NeededBlock {
 
 /// A supplier within one fetch.
 #[derive(Debug)]
-struct SupplierLane {
+struct SupplierEntry {
     id: String,
     supplier: Arc<dyn BlockSupplier>,
     retention: SupplierRetention,
@@ -140,7 +140,7 @@ impl FetchSchedule {
             self.forget_misses(useless);
         }
         self.last_id += 1;
-        self.lanes.insert(LaneId(self.last_id), SupplierLane::new(supplier, retention));
+        self.lanes.insert(LaneId(self.last_id), SupplierEntry::new(supplier, retention));
         Some(LaneId(self.last_id))
     }
 
@@ -287,17 +287,17 @@ impl FetchSchedule {
 }
 
 fn fastest<'a>(
-    lanes: &'a mut [(LaneId, &mut SupplierLane)],
+    lanes: &'a mut [(LaneId, &mut SupplierEntry)],
     need: &NeededBlock,
     now: Instant,
-) -> Option<(LaneId, &'a mut SupplierLane)> {
+) -> Option<(LaneId, &'a mut SupplierEntry)> {
     let free = lanes.iter_mut().filter(|(id, lane)| lane.rate.has_capacity() && need.is_new_to(*id));
     free.min_by_key(|(_, lane)| lane.rate.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
 }
 
 fn ask(
     (id, need): (&NeedId, &mut NeededBlock),
-    (at, lane): (LaneId, &mut SupplierLane),
+    (at, lane): (LaneId, &mut SupplierEntry),
     wanted: WantType,
     now: Instant,
 ) -> SupplierRequest {
@@ -337,7 +337,7 @@ impl NeededBlock {
     }
 }
 
-impl SupplierLane {
+impl SupplierEntry {
     fn new(supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Self {
         let (probes, last_miss, after_failure, scouting) = Default::default();
         let id = supplier.id();

@@ -319,7 +319,7 @@ impl<'a> ApplyContext<'a> {
             RemovalOutcome::Absent => return Ok((Outcome::Absent, None)),
             RemovalOutcome::Held => return Ok((Outcome::HeldByPin, None)),
         };
-        self.cold.unplace(self.dag.view(), multihash, length)?;
+        self.cold.remove_location(self.dag.view(), multihash, length)?;
         self.dag.underflows.take(&mut self.state.blocks, 1);
         self.dag.underflows.take(&mut self.state.bytes, u64::from(length));
         Ok((done, Some(PayloadChange::Dead { multihash, length })))

@@ -15,7 +15,7 @@ use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
 ///
 /// A decoded value takes many times the memory of its block. The limit on concurrent work bounds that memory, provided
 /// that `work` drops the value and returns something smaller.
-pub async fn decode_aside<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
+pub async fn decode_offloaded<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
     let Some(runtime) = runtime().filter(|_| cost > SHORT_BYTES_MAX) else { return work() };
     let (mut sender, receiver) = oneshot::channel();
     // Runs as a separate task, because a response whose client stalls isn't polled, and would keep its permits.

@@ -2,7 +2,7 @@
 
 pub use crate::cid_map::CidMap;
 pub use crate::dag::directory::index::{DirectoryIndex, DirectoryNode, LinkTarget};
-pub use crate::decoding::{decode_aside, decoding_cost};
+pub use crate::decoding::{decode_offloaded, decoding_cost};
 pub use crate::download::{download, download_block, download_opened};
 pub use crate::export::export_pieces;
 pub use crate::kinds::known_kind;

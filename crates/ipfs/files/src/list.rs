@@ -8,7 +8,7 @@ use crate::access::BlockAccess;
 use crate::dag::directory::{Listing, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::step::Step;
-use crate::decoding::decode_aside;
+use crate::decoding::decode_offloaded;
 use crate::fetch::{FetchError, fetch};
 use crate::memory_budget::MemoryReservation;
 
@@ -60,7 +60,7 @@ async fn next_entry<A: BlockAccess>(
         let bytes: usize = blocks.iter().map(|block| block.bytes().len()).sum();
         memory.resize(memory.bytes().max(MEMORY_PER_BYTE * bytes));
         let cost = blocks.first().map_or(0, |block| block.bytes().len());
-        (step, listing) = decode_aside(cost, move || (listing.step(), listing)).await;
+        (step, listing) = decode_offloaded(cost, move || (listing.step(), listing)).await;
     }
 }
 

@@ -9,7 +9,7 @@ use crate::dag::metadata::Metadata;
 use crate::dag::node::{ReadNodeError, UnixFsNode};
 use crate::dag::path::{ContentPath, PathResolver, ResolveError};
 use crate::dag::unixfs::UnixFsKind;
-use crate::decoding::{decode_aside, decoding_cost};
+use crate::decoding::{decode_offloaded, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};
 
 /// Why a path can't be followed to the end.
@@ -100,7 +100,7 @@ pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
     }
     let cost = decoding_cost(cid.codec(), &bytes);
     let root = cid.clone();
-    let message = decode_aside(cost, move || UnixFsNode::read(&root, &bytes).map(|node| node.message)).await?;
+    let message = decode_offloaded(cost, move || UnixFsNode::read(&root, &bytes).map(|node| node.message)).await?;
     let metadata = Metadata::of(&message);
     let content = match message.kind {
         UnixFsKind::File | UnixFsKind::Raw => Content::File { bytes: message.file_size.unwrap_or(0) },

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::access::{AccessError, BlockAccess};
 use crate::cid_map::CidMap;
 use crate::dag::walk::{DagWalk, DuplicatePolicy, WalkError, WalkOptions, WalkVisit};
-use crate::decoding::{decode_aside, decoding_cost};
+use crate::decoding::{decode_offloaded, decoding_cost};
 use crate::link_stack::LinkStack;
 use crate::memory_budget::MemoryReservation;
 
@@ -196,7 +196,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
             }
             let cost = self.walk.next_block().map_or(0, |(cid, block)| decoding_cost(cid.codec(), block.bytes()));
             let mut walk = mem::replace(&mut self.walk, DagWalk::new(Vec::new(), WalkOptions::default()));
-            let (visit, walk) = decode_aside(cost, move || (walk.next_visit(), walk)).await;
+            let (visit, walk) = decode_offloaded(cost, move || (walk.next_visit(), walk)).await;
             self.walk = walk;
             if let Some(visit) = visit? {
                 return Ok(Some(visit));
@@ -235,7 +235,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
             let mut links = self.walk.take_last(PENDING_MAX / 2);
             let spill =
                 move || links.try_for_each(|(cid, depth)| spilled.push(&cid, &[], depth.into())).map(|()| spilled);
-            self.spilled = Some(decode_aside(pending * size_of::<Cid>(), spill).await.map_err(record_failed)?);
+            self.spilled = Some(decode_offloaded(pending * size_of::<Cid>(), spill).await.map_err(record_failed)?);
         }
         self.memory.resize(self.walk.memory_bytes() + visit_bytes);
         Ok(visit)

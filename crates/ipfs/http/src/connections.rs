@@ -177,7 +177,7 @@ async fn accept_all(
             let handle = permit.handle();
             let ended = tokio::select! {
                 biased;
-                ended = converse(stream, listener_kind, router, permit.handle(), peer, &drain) => ended,
+                ended = serve_http2(stream, listener_kind, router, permit.handle(), peer, &drain) => ended,
                 () = permit.is_needed() => Ok(()),
                 () = drain.unused(&handle) => Ok(()),
             };
@@ -189,7 +189,7 @@ async fn accept_all(
     }
 }
 
-async fn converse(
+async fn serve_http2(
     stream: TcpStream,
     listener_kind: ListenerKind,
     router: Router,
@@ -202,7 +202,7 @@ async fn converse(
     let writes = SocketWriteState::default();
     let mut stream = ClientSocket::new(stream, Arc::clone(&handle), writes.clone());
     let Some(tls) = &listener_kind.tls else {
-        return Ok(one_by_one(stream, router, handle, peer, writes, &listener_kind, drain).await?);
+        return Ok(serve_http1(stream, router, handle, peer, writes, &listener_kind, drain).await?);
     };
     let mut first = [0];
     timeout(HEADER_TIMEOUT, stream.stream.peek(&mut first)).await??;
@@ -217,14 +217,14 @@ async fn converse(
     // HTTP/2 exchanges frames while idle. There, the idle timeout ends unfinished headers.
     stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(handle.idle_period()));
     if is_http_2 {
-        Ok(http2::converse(stream, router, handle, peer, listener_kind.idle_timeout, drain).await?)
+        Ok(http2::serve_http2(stream, router, handle, peer, listener_kind.idle_timeout, drain).await?)
     } else {
-        Ok(one_by_one(stream, router, handle, peer, writes, &listener_kind, drain).await?)
+        Ok(serve_http1(stream, router, handle, peer, writes, &listener_kind, drain).await?)
     }
 }
 
 /// HTTP/1.1: one request after the other.
-async fn one_by_one<S>(
+async fn serve_http1<S>(
     stream: S,
     router: Router,
     handle: Arc<ConnectionHandle>,

@@ -161,7 +161,7 @@ async fn serve_root(
         },
         result => result?,
     };
-    if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", gateway_request.spelled)) {
+    if let Ok(path) = HeaderValue::try_from(format!("/ipfs/{root}{}", gateway_request.raw_path)) {
         response.headers_mut().insert("x-ipfs-path", path);
     }
     Ok(response)

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::node::UnixFsNode;
-use blockraft_files::internal::decode_aside;
+use blockraft_files::internal::decode_offloaded;
 use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
 
 use crate::read_ahead::EntryAccess;
@@ -33,7 +33,7 @@ impl<A: BlockAccess + Clone + 'static> OpenedRoot<A> {
                 let sum = move |node: UnixFsNode| {
                     node.links.iter().filter_map(|link| link.size).fold(own_bytes as u64, u64::saturating_add)
                 };
-                decode_aside(own_bytes, move || UnixFsNode::read(&cid, &root).map(sum)).await?
+                decode_offloaded(own_bytes, move || UnixFsNode::read(&cid, &root).map(sum)).await?
             }
         };
         Ok(Self { cid, content, bytes, metadata, access })

@@ -110,7 +110,7 @@ async fn list(
 ) -> Result<Response, PinningError> {
     let filter = PinListFilter::parse(request.uri().query().unwrap_or_default())?;
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
-    for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
+    for entry in listing.entries.iter().filter(|entry| entry.status.should_continue()) {
         // Resume the work here, since the node that began it may be gone.
         let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
@@ -218,7 +218,7 @@ async fn respond(
 ) -> Result<Response, PinningError> {
     let mut entry = PinEntry::read(&served.node, pins, id).await?;
     // Another task may have completed the pin a moment ago, and still be measuring the size.
-    if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
+    if (entry.status.should_continue() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // After the timeout, the work continues in the background.
@@ -232,7 +232,7 @@ async fn respond(
     }
     pins.settle(&entry.pin).await;
     let mut told = entry.to_json(&FetchOffer::of(&served.node));
-    if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.goes_on()) {
+    if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.should_continue()) {
         told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }
     if let Some(ignored) = ignored {

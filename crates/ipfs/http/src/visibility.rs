@@ -30,7 +30,7 @@ impl BlockVisibility {
             Self::Shared => {
                 // One walk at a time, so that the node's other slots for long reads stay free for the swarm and for
                 // token holders.
-                let _turn = served.walk.lock().await;
+                let _guard = served.walk.lock().await;
                 served.node.is_marked_shared(name).await
             }
         }

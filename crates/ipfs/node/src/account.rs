@@ -239,7 +239,7 @@ impl QuotaAccount {
     pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
         let blocks: Vec<Block> =
             roots.iter().filter_map(IdentityPlaceholder::of).map(|stand_in| stand_in.block).collect();
-        for blocks in blocks.chunks(STAND_INS_MAX) {
+        for blocks in blocks.chunks(PLACEHOLDERS_MAX) {
             for written in self.put_or_explain(blocks.to_vec()).await? {
                 written?;
             }
@@ -518,7 +518,7 @@ const AHEAD_BYTES_MAX: u64 = 8 << 20;
 const NAMES_MAX: usize = 1_024;
 
 /// The maximum number of identity placeholders that are charged and put together.
-const STAND_INS_MAX: usize = 256;
+const PLACEHOLDERS_MAX: usize = 256;
 
 /// The maximum number of attempts to update the usage. Each failed attempt means that another call succeeded.
 const ATTEMPTS_MAX: usize = 64;

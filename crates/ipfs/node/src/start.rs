@@ -275,7 +275,7 @@ impl TaskDependencies {
         let data_plane = DataPlane {
             importer: assembly.importer,
             applied_feed: assembly.told,
-            inputs: assembly.tellings,
+            inputs: assembly.machine_inputs,
             effects,
             status: assembly.exchange_status,
             named: assembly.named,

@@ -13,7 +13,7 @@ impl DecayingEstimate {
     }
 
     pub(crate) fn observe(&mut self, ticks: u32) {
-        self.fade();
+        self.decay();
         self.ticks = self.ticks.max(ticks);
     }
 
@@ -22,7 +22,7 @@ impl DecayingEstimate {
         self.ticks = self.ticks.max(ticks);
     }
 
-    pub(crate) const fn fade(&mut self) {
+    pub(crate) const fn decay(&mut self) {
         self.ticks -= self.ticks.div_ceil(FADING);
     }
 

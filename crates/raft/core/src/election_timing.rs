@@ -48,12 +48,12 @@ impl ElectionTiming {
             return false;
         }
         self.unfaded_ticks = 0;
-        self.response_times.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::fade);
+        self.response_times.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::decay);
         true
     }
 
     /// Whether the estimates decayed with the last tick.
-    pub(crate) const fn has_just_faded(&self) -> bool {
+    pub(crate) const fn has_just_decayed(&self) -> bool {
         self.ticks_max > 0 && self.unfaded_ticks == 0
     }
 

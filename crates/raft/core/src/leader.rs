@@ -146,8 +146,8 @@ impl Leader {
         let timeout = member.commit_stall_ticks();
         let measured_max = member.config.measured_ticks_max();
         for (&peer, progress) in &mut self.progress {
-            if member.measures_faded() {
-                progress.fade();
+            if member.estimates_decayed() {
+                progress.decay();
             }
             // A member that is sent no entries must not be reported as frozen.
             let due =
@@ -366,7 +366,7 @@ impl Leader {
         let everyone = self.members().map(|(_, progress)| progress.match_index());
         let held_by_all = everyone.fold(member.durability.durable_index(), LogIndex::min).min(member.commit_index());
         member.held_by_all = member.held_by_all.max(held_by_all);
-        self.go_on_with_change(member)
+        self.continue_change(member)
     }
 }
 
@@ -472,7 +472,7 @@ impl Leader {
     /// Continues a membership change once its configuration is committed. A joint configuration is left by whichever
     /// leader commits it; an entry of the leader's own term must be committed as well, so that both majorities have
     /// acknowledged it. A removed or demoted leader hands over and steps down.
-    fn go_on_with_change(&mut self, member: &mut Member) -> Transition {
+    fn continue_change(&mut self, member: &mut Member) -> Transition {
         if !member.membership_is_committed() || member.commit_index() < self.first_index {
             return Transition::Stay;
         }
@@ -529,7 +529,7 @@ impl Leader {
         }
         member.outbox.transfer_aborted = Some(transfer.to);
         self.transfer = None;
-        self.go_on_with_change(member)
+        self.continue_change(member)
     }
 
     /// Tells the target to campaign, once the target holds the whole log.

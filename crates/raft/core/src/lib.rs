@@ -160,7 +160,7 @@
 //!    appends the entry; a truncation restores the previous configuration. Every `VoterSet` now needs both
 //!    majorities.
 //! 4. Once the joint configuration is committed, the present or a later leader appends the configuration without the
-//!    old voters (`Leader::go_on_with_change`). A removed leader transfers leadership when the removal is committed;
+//!    old voters (`Leader::continue_change`). A removed leader transfers leadership when the removal is committed;
 //!    other removed members are notified for a while (`RemovedMembers`).
 //! 5. If the joint configuration can't be committed, the leader that began the change may return to the old
 //!    configuration (`Leader::revertible`).

@@ -181,8 +181,8 @@ impl Member {
     }
 
     /// Whether the estimates of response and disk times decayed with this tick.
-    pub(crate) const fn measures_faded(&self) -> bool {
-        self.election_timing.has_just_faded()
+    pub(crate) const fn estimates_decayed(&self) -> bool {
+        self.election_timing.has_just_decayed()
     }
 
     /// How long `node` takes to respond as a voter.

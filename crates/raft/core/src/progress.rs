@@ -259,7 +259,7 @@ impl Progress {
     }
 
     /// Allows the estimate to decay, since a slow follower may have become fast.
-    pub(crate) const fn fade(&mut self) {
+    pub(crate) const fn decay(&mut self) {
         self.is_fading = true;
     }
 
@@ -404,7 +404,7 @@ impl Progress {
             && timed == stream
         {
             if core::mem::take(&mut self.is_fading) {
-                self.acknowledged.fade();
+                self.acknowledged.decay();
             }
             self.acknowledged.raise(ticks);
         }

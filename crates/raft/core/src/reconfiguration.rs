@@ -128,14 +128,14 @@ fn reconfigure(
     if next == *current {
         return Ok(ChangePlan::AlreadySo);
     }
-    Ok(ChangePlan::Next(without_traces_of_the_removed(current, next)))
+    Ok(ChangePlan::Next(record_removals(current, next)))
 }
 
 /// The configuration after a joint one: only the incoming voters.
 pub(crate) fn left(joint: &Membership) -> Membership {
     let mut next = joint.clone();
     next.outgoing.clear();
-    without_traces_of_the_removed(joint, next)
+    record_removals(joint, next)
 }
 
 /// The configuration before a joint one: only the outgoing voters. Nobody is promoted or demoted.
@@ -149,7 +149,7 @@ pub(crate) fn reverted(joint: &Membership) -> Membership {
 }
 
 /// Returns `after`, in which the members dropped since `before` are recorded as permanently removed.
-fn without_traces_of_the_removed(before: &Membership, mut after: Membership) -> Membership {
+fn record_removals(before: &Membership, mut after: Membership) -> Membership {
     let gone = before.members().map(|(node, _)| node).filter(|node| after.incarnation(*node).is_none());
     after.removed_through = gone.max().max(after.removed_through);
     let members: BTreeSet<NodeId> = after.members().map(|(node, _)| node).collect();

@@ -67,7 +67,7 @@ impl Recovery {
     /// The recovery for a log that lost its end and now ends durably in `term`; `None` if no loss is known or the log
     /// has recovered from it.
     pub(crate) fn of(lost: Option<LostTail>, term: Term) -> Option<Self> {
-        lost.filter(|lost| !lost.is_made_good_by(term)).map(|lost| Self { lost })
+        lost.filter(|lost| !lost.is_recovered_by(term)).map(|lost| Self { lost })
     }
 
     pub(crate) const fn lost(&self) -> LostTail {
@@ -76,7 +76,7 @@ impl Recovery {
 
     /// Whether a log whose last durable entry is of `term` holds all acknowledged entries again.
     pub(crate) const fn is_over(&self, term: Term) -> bool {
-        self.lost.is_made_good_by(term)
+        self.lost.is_recovered_by(term)
     }
 
     /// Whether the member may have acknowledged lost entries in `term`.

@@ -180,7 +180,7 @@ impl ApplyThread {
         }));
         let (jobs, waiting) = mpsc::channel();
         let shared = Arc::clone(&idle);
-        let thread = Builder::new().name("apply".into()).spawn(move || take_turns(&shared, &waiting))?;
+        let thread = Builder::new().name("apply".into()).spawn(move || run_interleaved(&shared, &waiting))?;
         Ok(Self::Own { jobs, thread, idle: Some(idle) })
     }
 
@@ -243,7 +243,7 @@ impl ApplyThread {
 }
 
 /// The main function of the thread `apply` when it shares the state machine with the loop.
-fn take_turns(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
+fn run_interleaved(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
         // Taken for the final job too, so that this thread drops the state machine.

@@ -558,7 +558,7 @@ impl<G: AppendGate> Replica<G> {
         }
         self.effects.extend(recovered.take().map(Effect::Recovered));
         for alarm in alarms.drain(..) {
-            self.look_into(alarm);
+            self.begin_verification(alarm);
             self.effects.push(Effect::Alarm(Alarm::Core(alarm)));
         }
     }

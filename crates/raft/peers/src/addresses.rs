@@ -21,7 +21,7 @@ pub async fn keep_addresses(
     fixed: BTreeSet<NodeId>,
 ) {
     let mut known = BTreeSet::new();
-    let mut farewells = BTreeMap::new();
+    let mut disconnect_deadlines = BTreeMap::new();
     loop {
         let ActiveMembership { membership, membership_status, .. } = memberships.borrow_and_update().clone();
         set_addresses(local_id, &membership, transport.as_ref(), &fixed);
@@ -33,15 +33,15 @@ pub async fn keep_addresses(
                 info!(peer = node.0, "peer_removed");
                 // The node was removed before this start, perhaps by a forced recovery. It learns of that only when its
                 // dial is refused.
-                if !known.remove(&node) && !farewells.contains_key(&node) {
+                if !known.remove(&node) && !disconnect_deadlines.contains_key(&node) {
                     transport.set_peer(node, None);
                 }
                 // A leader may still be notifying the node of its removal.
-                farewells.entry(node).or_insert_with(|| Instant::now() + FAREWELL);
+                disconnect_deadlines.entry(node).or_insert_with(|| Instant::now() + DISCONNECT_DELAY);
             }
         }
         loop {
-            let next = farewells.iter().map(|(node, end)| (*end, *node)).min();
+            let next = disconnect_deadlines.iter().map(|(node, end)| (*end, *node)).min();
             let changed = match next {
                 Some((end, node)) => timeout_at(end, memberships.changed()).await.map_err(|_| node),
                 None => Ok(memberships.changed().await),
@@ -50,7 +50,7 @@ pub async fn keep_addresses(
                 Ok(Ok(())) => break,
                 Ok(Err(_)) => return,
                 Err(overdue) => {
-                    farewells.remove(&overdue);
+                    disconnect_deadlines.remove(&overdue);
                     transport.set_peer(overdue, None);
                 }
             }
@@ -69,7 +69,7 @@ pub fn set_addresses(local_id: NodeId, membership: &Membership, transport: &dyn 
 }
 
 /// How long the connection to a removed node is kept: longer than a leader keeps notifying the node of its removal.
-const FAREWELL: Duration = Duration::from_secs(10);
+const DISCONNECT_DELAY: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 /// A process that has only asked for its mark is superseded as soon as another process raises the mark: the mark in its
 /// response is then too low, and a later vote could be based on a short log.
 ///
-/// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::met_beside).
+/// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::record_concurrent_process).
 #[derive(Debug, Default)]
 pub struct CloneDetector {
     /// The boot nonces of each member's processes, the newest first.
@@ -50,7 +50,7 @@ impl CloneDetector {
     /// Returns whether the newcomer must be refused. It is superseded for good only if `running` takes part. A follower
     /// may have received consensus messages from neither process, and may see them connect in a different order than
     /// the leader does: both would then exit.
-    pub(crate) fn met_beside(&self, newcomer: Peer, running: Peer) -> bool {
+    pub(crate) fn record_concurrent_process(&self, newcomer: Peer, running: Peer) -> bool {
         let gives_way = !self.takes_part(newcomer) && !self.is_superseded(running);
         if gives_way && self.takes_part(running) {
             remember(&mut self.copies.lock(), newcomer);
@@ -144,7 +144,7 @@ mod tests {
         ] {
             let starts = CloneDetector::default();
             heard.iter().for_each(|boot| starts.heard(start(*boot)));
-            assert_eq!(starts.met_beside(start(2), start(1)), gives_way, "{heard:?}");
+            assert_eq!(starts.record_concurrent_process(start(2), start(1)), gives_way, "{heard:?}");
             assert_eq!([1, 2].map(|boot| starts.is_superseded(start(boot))), superseded, "{heard:?}");
         }
     }

@@ -30,7 +30,7 @@ pub struct KnownMembers {
     starts: OnceLock<Arc<CloneDetector>>,
     fence: OnceLock<Arc<RemovalFence>>,
     /// The refusals of this node by other nodes.
-    judgements: watch::Sender<RefusalTimes>,
+    peer_refusals: watch::Sender<RefusalTimes>,
 }
 
 /// The time of the latest refusal, by refusing node and reason.
@@ -52,7 +52,7 @@ impl KnownMembers {
             known: RwLock::new(known),
             starts: OnceLock::new(),
             fence: OnceLock::new(),
-            judgements: watch::Sender::default(),
+            peer_refusals: watch::Sender::default(),
         }
     }
 
@@ -62,10 +62,10 @@ impl KnownMembers {
     /// removal [fences](RemovalFence) the node, and makes it exit only if it has no leader and the voters that don't
     /// report the removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
     pub async fn exit_reason(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
-        let mut judgements = self.judgements.subscribe();
+        let mut peer_refusals = self.peer_refusals.subscribe();
         let mut stranded_since = None;
         loop {
-            let latest = judgements.borrow_and_update().clone();
+            let latest = peer_refusals.borrow_and_update().clone();
             if let Some((by, _)) = latest.keys().copied().find(|(_, why)| *why == IdentityRefusal::Superseded) {
                 return ExitReason::Superseded { by };
             }
@@ -89,7 +89,7 @@ impl KnownMembers {
                     return pending().await;
                 },
                 // `self` owns the sender.
-                _never_closed = judgements.changed() => {}
+                _never_closed = peer_refusals.changed() => {}
                 () = next_check => {}
             }
         }
@@ -106,19 +106,19 @@ impl KnownMembers {
     }
 
     /// Waits until a peer has refused this node as [`IdentityRefusal::OtherIncarnation`], and returns that peer.
-    pub async fn taken_for_another(&self) -> NodeId {
+    pub async fn refused_as_other_incarnation(&self) -> NodeId {
         self.refused_as(IdentityRefusal::OtherIncarnation).await
     }
 
     /// Waits until a peer has refused this node for `reason`, and returns that peer.
     pub async fn refused_as(&self, reason: IdentityRefusal) -> NodeId {
-        let mut judgements = self.judgements.subscribe();
+        let mut peer_refusals = self.peer_refusals.subscribe();
         loop {
-            if let Some((by, _)) = judgements.borrow_and_update().keys().copied().find(|(_, why)| *why == reason) {
+            if let Some((by, _)) = peer_refusals.borrow_and_update().keys().copied().find(|(_, why)| *why == reason) {
                 return by;
             }
             // `self` owns the sender.
-            let _never_closed = judgements.changed().await;
+            let _never_closed = peer_refusals.changed().await;
         }
     }
 
@@ -140,8 +140,8 @@ impl KnownMembers {
     pub fn report_removals_to(&self, fence: &Arc<RemovalFence>) {
         // A node is assembled only once, so this is the first call.
         let _first = self.fence.set(Arc::clone(fence));
-        let judgements = self.judgements.borrow().clone();
-        let reports = judgements.into_keys().filter(|(_, why)| *why == IdentityRefusal::Removed);
+        let peer_refusals = self.peer_refusals.borrow().clone();
+        let reports = peer_refusals.into_keys().filter(|(_, why)| *why == IdentityRefusal::Removed);
         reports.for_each(|(by, _)| fence.report(by));
     }
 
@@ -181,7 +181,7 @@ impl IdentityPolicy for KnownMembers {
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
         // A node that is still starting has received consensus messages from neither process.
         let starts = self.starts.get().ok_or(IdentityRefusal::Superseded)?;
-        if starts.met_beside(newcomer, running) || starts.is_superseded(newcomer) {
+        if starts.record_concurrent_process(newcomer, running) || starts.is_superseded(newcomer) {
             Err(IdentityRefusal::Superseded)
         } else {
             Ok(())
@@ -190,7 +190,8 @@ impl IdentityPolicy for KnownMembers {
 
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         let mut is_new = false;
-        self.judgements.send_modify(|judgements| is_new = judgements.insert((node, reason), Instant::now()).is_none());
+        self.peer_refusals
+            .send_modify(|peer_refusals| is_new = peer_refusals.insert((node, reason), Instant::now()).is_none());
         match reason {
             // The peer may be behind: a single refusal doesn't prove that members vote with another data directory.
             IdentityRefusal::OtherIncarnation if is_new => {
@@ -224,8 +225,8 @@ pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: Lo
 }
 
 /// The nodes that still report this node's removal.
-fn removal_reporters(judgements: &RefusalTimes) -> BTreeSet<NodeId> {
-    let reports = judgements.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
+fn removal_reporters(peer_refusals: &RefusalTimes) -> BTreeSet<NodeId> {
+    let reports = peer_refusals.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
     reports.filter(|(_, at)| at.elapsed() < REPORT_IS_CURRENT).map(|((by, _), _)| *by).collect()
 }
 

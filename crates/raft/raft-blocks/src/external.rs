@@ -42,8 +42,8 @@ impl<B: Backend> ExternalBlocks<B> {
 }
 
 impl<B: Backend> ExternalStore for ExternalBlocks<B> {
-    fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
-        self.replica()?.objection(member)
+    fn refusal_reason(&self, member: &NewMember) -> io::Result<Option<String>> {
+        self.replica()?.refusal_reason(member)
     }
 
     fn attach(&self, member: Attachment) -> io::Result<()> {

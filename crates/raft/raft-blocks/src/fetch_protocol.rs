@@ -165,7 +165,10 @@ impl<B: Backend> Replica<B> {
                 outcome.stored += 1;
                 continue;
             };
-            tracker.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            tracker
+                .fetched_but_not_stored(&key, error)?
+                .into_iter()
+                .for_each(|waiter| waiter(B::bytes(&block).clone()));
             outcome.unstored.extend(stored.is_ok().then_some(key));
         }
         tracker.limit_rows(false).map(|()| outcome)

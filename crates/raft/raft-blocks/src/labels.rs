@@ -14,7 +14,7 @@ use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 
 impl<B: Backend> Replica<B> {
     /// The reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
-    pub(crate) fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
+    pub(crate) fn refusal_reason(&self, member: &NewMember) -> io::Result<Option<String>> {
         if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
             return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
         }
@@ -38,7 +38,7 @@ impl<B: Backend> Replica<B> {
                 ));
             }
             (Some(label), None) => match objection_to_label(label, Some(&member.group), member.takes_over_store) {
-                Some(objection) => return refuse(objection),
+                Some(refusal_reason) => return refuse(refusal_reason),
                 None => warn!(label, "block_store_of_another_group_claimed"),
             },
             _ => {}

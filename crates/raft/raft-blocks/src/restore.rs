@@ -181,8 +181,8 @@ impl<B: Backend> Replica<B> {
     }
 
     fn limit_rows(self: &Arc<Self>) -> io::Result<()> {
-        let is_layer_full = self.tracker.read().list().rows.is_layer_full();
-        if is_layer_full { self.flush_if_due(true) } else { Ok(()) }
+        let is_buffer_full = self.tracker.read().list().rows.is_buffer_full();
+        if is_buffer_full { self.flush_if_due(true) } else { Ok(()) }
     }
 }
 

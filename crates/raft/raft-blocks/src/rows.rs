@@ -361,9 +361,9 @@ impl Rows {
         self.recent.rows()
     }
 
-    pub(crate) fn is_layer_full(&self) -> bool {
+    pub(crate) fn is_buffer_full(&self) -> bool {
         let rows = self.recent_rows() + self.recent.record_bytes / ROW_BYTES;
-        self.has_table() && (rows >= self.layer_rows_max || self.gauge.is_layer_full(self.recent.size()))
+        self.has_table() && (rows >= self.layer_rows_max || self.gauge.is_buffer_full(self.recent.size()))
     }
 
     /// Ends the recent layer, if there is a table for it.
@@ -379,7 +379,7 @@ impl Rows {
         }
     }
 
-    pub(crate) const fn sealed_layers(&self) -> usize {
+    pub(crate) const fn sealed_buffers(&self) -> usize {
         self.sealed.len()
     }
 

@@ -142,7 +142,7 @@ impl<B: Backend> Replica<B> {
         let mut tried = 0;
         let flush = loop {
             let mut tracker = self.tracker.write();
-            if tracker.sealed_mark() <= tried || tracker.list().rows.sealed_layers() == 0 {
+            if tracker.sealed_mark() <= tried || tracker.list().rows.sealed_buffers() == 0 {
                 break tracker.begin_flush();
             }
             tried = tracker.sealed_mark();

@@ -53,7 +53,7 @@ use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::shared::{MemberPhase, MemberShared};
 use crate::state::{AppReplica, AppState};
 use crate::storage::delays::{StorageWork, WorkCounter};
-use crate::storage::files::{FENCED, FileStore, ROLLED_BACK, UNDONE, WITNESS, with_files};
+use crate::storage::files::{FENCED, FileStore, HIGH_WATER_FILE, ROLLED_BACK, UNDONE, with_files};
 use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
 use crate::transfer::gate::{TransferGate, TransferState};
@@ -147,7 +147,7 @@ impl<A: App> Member<A> {
         tokio::select! {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
-            by = self.known.taken_for_another() => Err(self.wiped(by, self.listed.len() == 1).await),
+            by = self.known.refused_as_other_incarnation() => Err(self.wiped(by, self.listed.len() == 1).await),
             by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_exit_reason(ExitReason::Removed { by })),
             by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_exit_reason(ExitReason::Superseded { by })),
             genesis = bootstrap.genesis(delay) => genesis,
@@ -221,7 +221,7 @@ impl<A: App> Member<A> {
         });
         self.tasks.spawn(confirm_rounds(requesters, running.requests.clone()));
         let (receiving, peers) = self.spawn_tasks(&running, genesis.clone());
-        let write_witness = self.keep_witness(guard);
+        let write_witness = self.persist_high_water_marks(guard);
         // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
         let repair =
             state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
@@ -354,11 +354,14 @@ impl<A: App> Member<A> {
     }
 
     /// Writes the peers' high-water marks whenever they have changed. The returned function writes them once more.
-    fn keep_witness(&self, guard: Arc<RollbackGuard>) -> impl Fn(&dyn FileStore) -> io::Result<()> + Send + use<A> {
+    fn persist_high_water_marks(
+        &self,
+        guard: Arc<RollbackGuard>,
+    ) -> impl Fn(&dyn FileStore) -> io::Result<()> + Send + use<A> {
         let one_at_a_time = Arc::new(Mutex::new(Arc::clone(&guard)));
         let write = move |files: &dyn FileStore| {
             let guard = one_at_a_time.lock();
-            files.replace(WITNESS, &guard.marks().encode())
+            files.replace(HIGH_WATER_FILE, &guard.marks().encode())
         };
         let files = Arc::clone(&self.files);
         let last = write.clone();

@@ -26,7 +26,7 @@ use crate::observer::ObserverSlot;
 use crate::schema::Schema;
 use crate::state::AppReplica;
 use crate::storage::checked_file::unreadable;
-use crate::storage::files::{FENCED, FROM_BACKUP, FileStore, RESTORING, SNAPSHOT, UNDONE, WITNESS, if_found};
+use crate::storage::files::{FENCED, FROM_BACKUP, FileStore, HIGH_WATER_FILE, RESTORING, SNAPSHOT, UNDONE, if_found};
 use crate::storage::identity::{GROUP, Identity};
 use crate::versions::Version;
 use crate::{backup, recovery, versions};
@@ -313,7 +313,7 @@ impl<A: App> OpenedStorage<A> {
             log,
             log_state,
             active_membership,
-            marks: marks_of(files.read(WITNESS)),
+            marks: marks_of(files.read(HIGH_WATER_FILE)),
         })
     }
 

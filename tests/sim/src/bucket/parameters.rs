@@ -60,7 +60,7 @@ impl BucketParameters {
         if is_mild {
             parameters.calm();
             parameters.faults = Faults::NONE.with(Fault::Transfer).with(Fault::Reconnect).minus(limits.without);
-            parameters.strokes = Span { min: 50_000, max: 400_000 };
+            parameters.fault_counts = Span { min: 50_000, max: 400_000 };
         }
         if rng.permille(if is_mild { 500 } else { 150 }) {
             parameters.faults = parameters.faults.with(Fault::ForcedRecovery).minus(limits.without);

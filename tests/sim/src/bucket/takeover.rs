@@ -173,7 +173,7 @@ impl TieringHost for HeirHost {
         0
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         work();
     }
 

@@ -17,7 +17,7 @@ use crate::node_index::GROUP;
 
 impl Member {
     /// Cuts the node's power, and lets the node continue alone at its next start, unless the disks forbid a recovery.
-    pub(crate) fn go_on_alone(&mut self, env: &mut Environment) {
+    pub(crate) fn force_recovery_alone(&mut self, env: &mut Environment) {
         self.cut_power(env);
         let identity = identity(self.node_index, self.boots);
         let members = env.shadows.configuration(self.node_index).members().map(|(node, _)| node);

@@ -23,7 +23,7 @@ impl Member {
         if rolled_back.disks == RollbackKind::Emptied {
             env.meet(CoveragePoint::ReturnedEmpty);
         }
-        env.high_water_model.convict();
+        env.high_water_model.note_detected();
         let starts_left = self.rng.between(0, 5);
         self.verdict.get_or_insert(Verdict { starts_left });
         self.cut_power(env);

@@ -55,7 +55,7 @@ fn asks_anew() -> bool {
     freshness.prove(MonotonicTime(Duration::ZERO));
     let mut machine = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
     assert!(matches!(machine.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
-    matches!(machine.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
+    matches!(machine.copied(Some(block), sight(200)), Ok(ReadStep::CatchUp { .. }))
 }
 
 /// The simulator takes thousands of seeds to notice the mutation: a delete has to be acknowledged elsewhere during the

@@ -18,7 +18,7 @@ pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedB
     let draw_max = |env: &mut Environment| env.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
     let micros_max = boot.env(|env| env.parameters.faults.has(Fault::LateNotice).then(|| draw_max(env)))??;
     let (sender, late) = mpsc::unbounded_channel();
-    let mut reports = core::mem::replace(&mut assembly.tellings, late);
+    let mut reports = core::mem::replace(&mut assembly.machine_inputs, late);
     simulation::spawn(async move {
         while let Some(first) = reports.recv().await {
             let micros = wait(&boot, Fault::LateNotice, micros_max).await;

@@ -108,7 +108,7 @@ fn a_catalog_and_the_model_agree_on_requests_for_the_same_pins() {
         CoveragePoint::FailedRequestReleased,
         CoveragePoint::FailedBesideAcknowledged,
         CoveragePoint::AcknowledgedPinRemoved,
-        CoveragePoint::OtherSpellingStayed,
+        CoveragePoint::OtherCidVersionStayed,
         CoveragePoint::RepeatedAfterRelease,
     ] {
         assert!(met.contains(&mark), "never met: {}", mark.name());

@@ -46,7 +46,7 @@ async fn act(client: &Client) -> Option<()> {
         (1, Some((id, pin))) => RequestCommand::AbandonPin { pin: *id, notes: pin.notes.clone() },
         (2 | 3, Some((_, pin))) => {
             let names = if client.permille(600) { PinNames::All } else { PinNames::Only(pin.name.clone()) };
-            let selection = PinSelection::new(pin.spelled_root(), PinModes::Both, names);
+            let selection = PinSelection::new(pin.root_with_cid_version(), PinModes::Both, names);
             if client.permille(600) {
                 RequestCommand::RemovePins(selection)
             } else {
@@ -58,16 +58,19 @@ async fn act(client: &Client) -> Option<()> {
             None => RequestCommand::ReplacePin { old: pick()?.0, new: *new },
         },
         (5, Some((id, pin))) if pin.owner.is_some() && id.opened.0.is_multiple_of(2) => {
-            let mut update = PinUpdate::new(pin.owner.clone(), pin.spelled_root(), pin.mode, pin.name.clone());
+            let mut update = PinUpdate::new(pin.owner.clone(), pin.root_with_cid_version(), pin.mode, pin.name.clone());
             update.id = Some(*id);
             update.expires = client.author.as_ref().map(|author| author.expires);
             let is_transfer = pin.phase == PinPhase::Complete && id.opened.0.is_multiple_of(4);
             update.new_owner = is_transfer.then(|| Owner::new(WITHOUT_QUOTA).ok());
             RequestCommand::UpdatePin(Box::new(update))
         }
-        (5, Some((_, pin))) => {
-            RequestCommand::SetExpiry(NewPin::new(pin.spelled_root(), pin.mode, pin.name.clone(), Notes::default()))
-        }
+        (5, Some((_, pin))) => RequestCommand::SetExpiry(NewPin::new(
+            pin.root_with_cid_version(),
+            pin.mode,
+            pin.name.clone(),
+            Notes::default(),
+        )),
         (6..=9, Some((_, pin))) => {
             let replaced = pick().map(|(id, _)| *id).filter(|_| client.permille(400));
             return finish(client, order(client, pin.root, replaced).await?).await;

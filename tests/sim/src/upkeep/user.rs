@@ -34,7 +34,7 @@ async fn act(client: &Client) -> Option<()> {
         }
         (3, Some((_, pin))) => {
             // The request ends after one step, so the keeper has to measure the pin.
-            let twin = NewPin::new(pin.spelled_root(), pin.mode, Label::new("twin").ok()?, Notes::default());
+            let twin = NewPin::new(pin.root_with_cid_version(), pin.mode, Label::new("twin").ok()?, Notes::default());
             let step = DagCommand::AdvancePin { pin: client.add(twin).await? };
             client.node.submit(None, step.into()).await.ok().map(drop)
         }
@@ -46,12 +46,12 @@ async fn act(client: &Client) -> Option<()> {
             if client.permille(400) {
                 return client
                     .pin_set()
-                    .remove(&pin.spelled_root().cid(), &UnpinOptions::default())
+                    .remove(&pin.root_with_cid_version().cid(), &UnpinOptions::default())
                     .await
                     .ok()
                     .map(drop);
             }
-            let selection = PinSelection::new(pin.spelled_root(), PinModes::Both, PinNames::All);
+            let selection = PinSelection::new(pin.root_with_cid_version(), PinModes::Both, PinNames::All);
             client.request(RequestCommand::RemovePins(selection)).await.map(drop)
         }
         (10..=13, Some((old, pin))) => {

@@ -78,13 +78,13 @@ pub enum ConnectError {
 impl ConnectError {
     /// Whether the node's or the client's certificate isn't valid now: it has expired, or a clock is wrong.
     #[must_use]
-    pub fn is_of_another_time(&self) -> bool {
+    pub fn is_certificate_outdated(&self) -> bool {
         self.handshake_failure() == Some(HandshakeFailure::NotValidNow)
     }
 
     /// Whether one end doesn't trust the authority of the other end's certificate.
     #[must_use]
-    pub fn is_of_another_authority(&self) -> bool {
+    pub fn is_untrusted(&self) -> bool {
         self.handshake_failure() == Some(HandshakeFailure::Untrusted)
     }
 

@@ -72,13 +72,13 @@ impl RequestBudget {
     }
 
     /// Reads exactly `bytes` bytes of the request that holds the reservation `taken`, and gives up when no bytes arrive
-    /// for `stillness_max`.
+    /// for `stall_timeout`.
     pub(crate) async fn read(
         &self,
         receive: &mut RecvStream,
         bytes: usize,
         taken: &RequestPermit,
-        stillness_max: Duration,
+        stall_timeout: Duration,
     ) -> Result<Bytes, ReadError> {
         let mut buffer = PooledBuffer::for_bytes(bytes);
         let received = || taken.share.received_bytes.load(Ordering::Relaxed);
@@ -101,7 +101,7 @@ impl RequestBudget {
                 moved_at = now;
             }
             let is_slow = received() - before < PACE_BYTES && self.waiting.load(Ordering::Relaxed) > 0;
-            if is_slow || moved_at + stillness_max <= now {
+            if is_slow || moved_at + stall_timeout <= now {
                 return Err(ReadError::Slow);
             }
             before = received();

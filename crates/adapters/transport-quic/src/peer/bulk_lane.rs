@@ -69,22 +69,22 @@ impl BulkLane {
     }
 }
 
-/// Receives a transfer, or stops it when no bytes come for `stillness_max`.
-pub(crate) async fn take(mut stream: RecvStream, budget: &BulkBudget, timeout: Duration, stillness_max: Duration) {
+/// Receives a transfer, or stops it when no bytes come for `stall_timeout`.
+pub(crate) async fn take(mut stream: RecvStream, budget: &BulkBudget, timeout: Duration, stall_timeout: Duration) {
     let received = AtomicU64::new(0);
     let code = tokio::select! {
         biased;
         code = receive(&mut stream, budget, timeout, &received) => code,
-        () = until_still(&received, stillness_max) => StopCode::TooSlow,
+        () = until_still(&received, stall_timeout) => StopCode::TooSlow,
     };
     let _already_gone = stream.stop(code.code());
 }
 
-async fn until_still(received: &AtomicU64, stillness_max: Duration) {
+async fn until_still(received: &AtomicU64, stall_timeout: Duration) {
     let mut before = None;
     while before != Some(received.load(Ordering::Relaxed)) {
         before = Some(received.load(Ordering::Relaxed));
-        sleep(stillness_max).await;
+        sleep(stall_timeout).await;
     }
 }
 

@@ -89,7 +89,7 @@ impl LocalIdentity {
             Err(refusal) => match connection.close_reason() {
                 Some(reason) => {
                     let refusal = Refusal::of(&reason);
-                    self.hear_judgement(&connection, refusal);
+                    self.report_peer_refusal(&connection, refusal);
                     // For a TLS failure, the connection error contains the alert, which is more informative.
                     let refusal = refusal.filter(|refusal| *refusal != Refusal::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
@@ -161,7 +161,7 @@ impl LocalIdentity {
 
     /// Tells the policy whether the peer accepted our identity. The peer's own identity was proved during the TLS
     /// handshake, unless its key is revoked.
-    fn hear_judgement(&self, connection: &Connection, refusal: Option<Refusal>) {
+    fn report_peer_refusal(&self, connection: &Connection, refusal: Option<Refusal>) {
         if let Some(reason) = refusal.and_then(Refusal::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
             && cluster == self.cluster

@@ -71,7 +71,7 @@ async fn a_node_without_capacity_for_a_handshake_is_busy_and_not_gone() {
     let node = start(config);
     let credentials = cluster.client("alice");
     let refused = ClientConnection::connect(&node.address(), &credentials, CLUSTER).await.unwrap_err();
-    assert!(refused.is_busy() && !refused.is_of_another_time(), "{refused:?}");
+    assert!(refused.is_busy() && !refused.is_certificate_outdated(), "{refused:?}");
 }
 
 #[tokio::test]

@@ -29,7 +29,7 @@ async fn a_node_whose_certificate_ended_is_reached_again_once_it_shows_a_new_one
     let cluster = Cluster::new();
     let node = start(QuicConfig { credentials: ended(&cluster, 1), ..cluster.config(peer(1, 1)) });
     let refused = connect(&cluster, &node).await.unwrap_err();
-    assert!(refused.is_of_another_time(), "{refused:?}");
+    assert!(refused.is_certificate_outdated(), "{refused:?}");
     let other = cluster.start(peer(2, 1));
     node.dial(&other, 2);
     other.refuses(Refusal::Handshake).await;

@@ -111,24 +111,24 @@ impl<S: Simd> WithSimd for MessageGroup<'_, S> {
         let shared = wholes.iter().map(|whole| whole.len()).min().unwrap_or(0);
         #[expect(clippy::needless_range_loop, reason = "the number picks a block within each of the lanes")]
         for number in 0..messages.iter().map(PaddedMessage::blocks).max().unwrap_or(0) {
-            let (words, goes_on) = if number < shared {
+            let (words, should_continue) = if number < shared {
                 (self.words(|lane| &wholes[lane][number]), simd.splat_u32s(u32::MAX))
             } else {
                 // The state of a finished message no longer changes.
-                let mut goes_on = [zero];
+                let mut should_continue = [zero];
                 let mut blocks = [&[0; 64]; V4::U32_LANES];
-                let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut goes_on));
-                for ((block, goes_on), message) in lanes.zip(&messages) {
+                let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut should_continue));
+                for ((block, should_continue), message) in lanes.zip(&messages) {
                     if let Some(found) = message.block(number) {
                         *block = found;
-                        *goes_on = u32::MAX;
+                        *should_continue = u32::MAX;
                     }
                 }
-                (self.words(|lane| blocks[lane]), goes_on[0])
+                (self.words(|lane| blocks[lane]), should_continue[0])
             };
             let changes = compress(simd, state, words);
             for (word, change) in state.iter_mut().zip(changes) {
-                *word = simd.add_u32s(*word, simd.and_u32s(change, goes_on));
+                *word = simd.add_u32s(*word, simd.and_u32s(change, should_continue));
             }
         }
         let mut digests = vec![[0; 32]; messages.len()];

@@ -100,7 +100,8 @@ impl BucketWork {
             warned = problems;
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
-            (_, now) = asked.map_err(|failure| CommandError { exit: Exit::Unknown, ..failure }.hint(self.goes_on()))?;
+            (_, now) = asked
+                .map_err(|failure| CommandError { exit: Exit::Unknown, ..failure }.hint(self.should_continue()))?;
         }
     }
 
@@ -162,7 +163,7 @@ impl BucketWork {
         }
     }
 
-    fn goes_on(self) -> String {
+    fn should_continue(self) -> String {
         format!("the {} continues in the cluster; see `blockraft bucket status`", self.name())
     }
 }
@@ -176,7 +177,7 @@ struct InterruptNotice<'a> {
 impl Drop for InterruptNotice<'_> {
     fn drop(&mut self) {
         if let Some(work) = self.work {
-            self.output.warn(work.goes_on());
+            self.output.warn(work.should_continue());
         }
     }
 }

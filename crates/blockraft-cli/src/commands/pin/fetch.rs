@@ -35,7 +35,7 @@ pub(super) async fn add(
     let mut placed = Vec::new();
     let mut exit = Exit::Done;
     let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
-    let mut cids = core::pin::pin!(reachability.while_there(roots));
+    let mut cids = core::pin::pin!(reachability.while_reachable(roots));
     while let Some(cid) = cids.next().await {
         // A pin request that gets no response may still have been accepted.
         notice.unfinished.set(placed.len() + 1);

@@ -58,7 +58,7 @@ async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<
     let progress = |audit: &CatalogAudit| (audit.index, nodes.len() - awaited(audit), audit.is_in_force);
     let mut worked = Instant::now();
     while (awaited(&audit) > 0 || !audit.is_in_force) && worked.elapsed() < WAIT_TIMEOUT {
-        sleep(LOOK_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
         for told in join_all(nodes.iter().map(|node| client.catalog_audit_of(*node))).await.into_iter().flatten() {
             if told.is_reading {
                 worked = Instant::now();
@@ -151,7 +151,7 @@ const EQUAL: &str = "equal";
 
 /// How long reports are awaited while no member reads its catalog.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
-const LOOK_PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {

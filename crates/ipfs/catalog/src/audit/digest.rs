@@ -8,7 +8,7 @@ use crate::storage::record::encode;
 use crate::transfer::snapshot::CatalogExport;
 
 impl CatalogExport<'_> {
-    /// A digest that is equal on all intact replicas at this position. `goes_on` is called before each record, and
+    /// A digest that is equal on all intact replicas at this position. `should_continue` is called before each record, and
     /// cancels the scan by returning false.
     ///
     /// The digest covers position, chain, totals and all current records. It leaves out what depends on a replica's own
@@ -17,8 +17,8 @@ impl CatalogExport<'_> {
     ///
     /// # Errors
     /// See [`AuditError`].
-    pub fn digest(&self, goes_on: &dyn Fn() -> bool) -> Result<[u8; 16], AuditError> {
-        let scan = AuditScan { view: self.view.as_ref(), keys: self.keys, goes_on };
+    pub fn digest(&self, should_continue: &dyn Fn() -> bool) -> Result<[u8; 16], AuditError> {
+        let scan = AuditScan { view: self.view.as_ref(), keys: self.keys, should_continue };
         let mut pending = encode(&self.manifest().state);
         for kind in RecordKind::ALL {
             scan.all(kind, &mut |key, record| {

@@ -13,7 +13,7 @@ use crate::storage::record::DecodeRecordError;
 
 /// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
 pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
-    let AuditScan { view, keys, goes_on } = scan;
+    let AuditScan { view, keys, should_continue } = scan;
     let backlog = IndexBacklog::load(view, keys)?;
     let mut after = None;
     let mut due = 0;
@@ -32,7 +32,7 @@ pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64,
         if after.is_none() {
             break;
         }
-        if !goes_on() {
+        if !should_continue() {
             return Err(AuditError::Cancelled);
         }
     }

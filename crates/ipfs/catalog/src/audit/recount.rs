@@ -50,24 +50,24 @@ pub struct RecountReport {
 }
 
 impl CatalogExport<'_> {
-    /// Checks all holds and totals against pins, links and rows, in bounded memory. `goes_on` is called before each
+    /// Checks all holds and totals against pins, links and rows, in bounded memory. `should_continue` is called before each
     /// record, and cancels the scan by returning false.
     ///
     /// # Errors
     /// See [`AuditError`]. A record that can't be decoded is reported as an inconsistency, not as an error.
-    pub fn recount(&self, goes_on: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
-        self.recount_in_windows(WINDOW_BLOCKS, goes_on)
+    pub fn recount(&self, should_continue: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
+        self.recount_in_windows(WINDOW_BLOCKS, should_continue)
     }
 
     /// Counts the immediate pins for `window` blocks at a time.
     pub(crate) fn recount_in_windows(
         &self,
         window: usize,
-        goes_on: &dyn Fn() -> bool,
+        should_continue: &dyn Fn() -> bool,
     ) -> Result<RecountReport, AuditError> {
         let view = self.view.as_ref();
         let keys = self.keys;
-        let scan = AuditScan { view, keys, goes_on };
+        let scan = AuditScan { view, keys, should_continue };
         let shares = SharesView::new(view, keys);
         let mut counter = Recounter { scan, shares, found: RecountReport::default() };
         let counted = counter.all(self.manifest().state, window);

@@ -23,7 +23,7 @@ pub enum AuditError {
 pub(super) struct AuditScan<'a> {
     pub(super) view: &'a dyn View,
     pub(super) keys: KeySpace,
-    pub(super) goes_on: &'a dyn Fn() -> bool,
+    pub(super) should_continue: &'a dyn Fn() -> bool,
 }
 
 /// A callback that receives the part of a key after the prefix, and the record.
@@ -47,7 +47,7 @@ impl AuditScan<'_> {
         loop {
             let pairs = scan(self.view, &first, &end, limit)?;
             for (key, record) in &pairs {
-                if !(self.goes_on)() {
+                if !(self.should_continue)() {
                     return Err(AuditError::Cancelled);
                 }
                 visit(key.get(prefix.len()..).unwrap_or_default(), record)?;

@@ -253,7 +253,7 @@ impl<'a> DagRun<'a> {
     pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), RowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         self.count_down(&mut block_refs);
-        self.let_go(multihash, block_refs)
+        self.release_held(multihash, block_refs)
     }
 
     /// The links that a pin follows from a DAG node, or the missing part.
@@ -331,7 +331,7 @@ impl<'a> DagRun<'a> {
 
     /// Stores `block_refs` with one holder less. If no holder remains, the block's age is reset: imports may have found
     /// the block while a pin held it, and a user may want to pin it again.
-    fn let_go(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), RowError> {
+    fn release_held(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), RowError> {
         if block_refs.holders == 0 {
             self.renew(&multihash)?;
             self.unpinned.push(multihash);

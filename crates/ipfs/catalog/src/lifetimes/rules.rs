@@ -131,7 +131,7 @@ impl PinRules<'_, '_> {
             return self.retain(&name, stays.then_some(&retention), &before);
         };
         let root = PinRoot::for_cid(&reference.target.0);
-        if versions.first().is_none_or(|(_, newest)| !newest.spelled_root().matches(&root)) {
+        if versions.first().is_none_or(|(_, newest)| !newest.root_with_cid_version().matches(&root)) {
             let pin = GradualPin::new(root, PinMode::Recursive, pin_name, Notes::default(), position);
             let id = self.take_version(new_id, pin, author.as_ref())?;
             versions.retain(|(earlier, _)| *earlier != id);
@@ -163,7 +163,7 @@ impl PinRules<'_, '_> {
         mut wanted: GradualPin,
         author: Option<&CommandAuthor>,
     ) -> Result<PinId, RowError> {
-        let root = wanted.spelled_root();
+        let root = wanted.root_with_cid_version();
         let alike = |owner| self.gradual.named(self.dag, owner, root, wanted.mode, &wanted.name);
         let mut found = alike(author.and_then(|author| author.owner.as_ref()))?;
         found.retain(|(_, pin)| pin.phase == PinPhase::Complete);

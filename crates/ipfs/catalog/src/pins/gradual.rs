@@ -175,7 +175,7 @@ impl GradualRun {
             for (key, id) in pairs {
                 let id = decode(&id).map_err(|source| RowError::Pin { source })?;
                 let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_internal());
-                if pin.is_some_and(|pin| pin.spelled_root().matches(&root) && passes(&pin)) {
+                if pin.is_some_and(|pin| pin.root_with_cid_version().matches(&root) && passes(&pin)) {
                     found.push(id);
                 }
                 if found.len() == limit {
@@ -294,7 +294,7 @@ impl GradualRun {
     pub(crate) fn mfs_pin(&self, dag: &DagRun<'_>, root: Option<&ReferenceTarget>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
         let pins = self.named(dag, None, root, PinMode::Recursive, &Label::mfs_pin())?;
-        let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
+        let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.root_with_cid_version() == root;
         Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
     }
 
@@ -446,7 +446,7 @@ impl GradualRun {
         let LinkLookup::Known(links) = dag.link_lookup(dag_node, pin.mode)? else {
             let is_round_over = pin.frontier.is_round_over();
             if part == FrontierPart::Ahead {
-                self.store.unwant(id, &mut pin.frontier, part, dag_node);
+                self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
                 self.store.want(id, &mut pin.frontier, FrontierPart::Lacking, dag_node);
             }
             if part == FrontierPart::Lacking || is_round_over {
@@ -454,7 +454,7 @@ impl GradualRun {
             }
             return Ok(0);
         };
-        self.store.unwant(id, &mut pin.frontier, part, dag_node);
+        self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
         pin.frontier.missed = 0;
         // A look-up is cheaper than a scan, and most blocks have no holder yet.
         if !dag.has_holder(&dag_node.multihash)? || !self.store.holds_block(dag.view(), id, &dag_node.multihash)? {
@@ -486,7 +486,7 @@ impl GradualRun {
         part: FrontierPart,
         dag_node: &DagNodeId,
     ) -> Result<usize, RowError> {
-        self.store.unwant(id, &mut pin.frontier, part, dag_node);
+        self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
         if !self.store.holds(dag.view(), id, dag_node)? {
             return Ok(0);
         }

@@ -178,7 +178,7 @@ impl GradualPin {
 
     /// The root with its CID version.
     #[must_use]
-    pub const fn spelled_root(&self) -> PinRoot {
+    pub const fn root_with_cid_version(&self) -> PinRoot {
         PinRoot { vertex: self.root, version: self.terms.version }
     }
 
@@ -199,7 +199,7 @@ impl GradualPin {
         if self.terms == PinAttributes::default() {
             encode(self)
         } else {
-            encode_as(TERMS_VERSION, &(self, self.terms))
+            encode_as(ATTRIBUTES_VERSION, &(self, self.terms))
         }
     }
 
@@ -214,10 +214,10 @@ impl GradualPin {
             let frontier = PinFrontier { visited, after_visited, ..pin.frontier };
             return Ok(Self { frontier, owner, created, expires, stopped_at, terms, holding, claims, ..pin });
         }
-        if record.first() != Some(&TERMS_VERSION) {
+        if record.first() != Some(&ATTRIBUTES_VERSION) {
             return decode(record);
         }
-        decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, PinAttributes)| Self { terms, ..pin })
+        decode_as(ATTRIBUTES_VERSION, record).map(|(pin, terms): (Self, PinAttributes)| Self { terms, ..pin })
     }
 
     /// The number of known DAG nodes that the pin does not hold yet, or has yet to release.
@@ -338,7 +338,7 @@ impl PinFrontier {
 }
 
 /// The record version for a pin with [`PinAttributes`].
-const TERMS_VERSION: u8 = 2;
+const ATTRIBUTES_VERSION: u8 = 2;
 /// The record version for a pin with shared holds.
 const SHARED_VERSION: u8 = 3;
 /// The record version for a pin with [`ReplacementClaims`].

@@ -92,8 +92,9 @@ impl PinRules<'_, '_> {
     pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, RowError> {
         // A pin without a recorded CID version is removed by an unpin under either version, so it can't replace the
         // requested pin.
-        let serves =
-            |pin: &GradualPin| pin.spelled_root() == request.root || (request.waits && pin.terms.version.is_none());
+        let serves = |pin: &GradualPin| {
+            pin.root_with_cid_version() == request.root || (request.waits && pin.terms.version.is_none())
+        };
         let alike = self.gradual.named(self.dag, self.gradual.owner(), request.root, request.mode, &request.name)?;
         Ok(alike.into_iter().find(|(_, pin)| serves(pin)))
     }
@@ -220,7 +221,7 @@ impl PinRules<'_, '_> {
             return Ok(true);
         }
         let stays = |pin: &GradualPin| {
-            pin.phase == PinPhase::Complete && pin.lasts_until(until) && !goes(pin.spelled_root(), &pin.name)
+            pin.phase == PinPhase::Complete && pin.lasts_until(until) && !goes(pin.root_with_cid_version(), &pin.name)
         };
         Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
     }

@@ -91,7 +91,13 @@ impl PinStore {
     }
 
     /// Removes a DAG node from the frontier.
-    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
+    pub(crate) fn remove_from_frontier(
+        &mut self,
+        id: &PinId,
+        frontier: &mut PinFrontier,
+        part: FrontierPart,
+        dag_node: &DagNodeId,
+    ) {
         self.underflows.take(frontier.count_mut(part), 1);
         self.take(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node));
     }

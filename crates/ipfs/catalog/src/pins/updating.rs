@@ -35,7 +35,7 @@ impl PinRules<'_, '_> {
             for (_, pin) in &pins {
                 if !self
                     .gradual
-                    .named(self.dag, new_owner.as_ref(), pin.spelled_root(), pin.mode, &pin.name)?
+                    .named(self.dag, new_owner.as_ref(), pin.root_with_cid_version(), pin.mode, &pin.name)?
                     .is_empty()
                 {
                     return Ok(DagOutcome::OtherNotes);

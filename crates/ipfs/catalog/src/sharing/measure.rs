@@ -20,25 +20,29 @@ use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for
-    /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `goes_on` returns false.
+    /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `should_continue` returns false.
     ///
     /// If a similar DAG has a measured pin, the call reads roughly the difference between the two. Otherwise it reads
     /// the whole DAG.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn measure_pin(&self, id: &PinId, goes_on: impl Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+    pub fn measure_pin(&self, id: &PinId, should_continue: impl Fn() -> bool) -> Result<Option<PinSize>, RowError> {
         let view = self.view();
         let shares = SharesView::new(view.as_ref(), self.moment(view.as_ref())?.1);
         let Some(pin) = shares.pin(id)?.filter(GradualPin::needs_measuring) else { return Ok(None) };
-        race(&shares, pin.root, &goes_on)
+        race(&shares, pin.root, &should_continue)
     }
 }
 
-fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+fn race(
+    shares: &SharesView<'_>,
+    root: DagNodeId,
+    should_continue: &dyn Fn() -> bool,
+) -> Result<Option<PinSize>, RowError> {
     let mut plain = DagNodeCounter::new(root, None);
     let mut difference = base_of(shares, root)?.map(|base| DagDifference::new(root, &base));
-    while goes_on() {
+    while should_continue() {
         let before = shares.reads();
         match difference.as_mut().map(|difference| difference.go_on(shares, READS_PER_ROUND)).transpose()? {
             Some(MeasureProgress::Done(size)) => return Ok(Some(size)),

@@ -90,7 +90,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             } else if let Some(dag_node) = due.next() {
                 self.pin.frontier.pass(part, dag_node);
                 if part == FrontierPart::Ahead {
-                    self.store.unwant(&self.id, &mut self.pin.frontier, part, &dag_node);
+                    self.store.remove_from_frontier(&self.id, &mut self.pin.frontier, part, &dag_node);
                 }
                 (dag_node, part)
             } else {
@@ -109,7 +109,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             };
             match (is_done, from) {
                 (true, FrontierPart::Lacking) => {
-                    self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &dag_node);
+                    self.store.remove_from_frontier(&self.id, frontier, FrontierPart::Lacking, &dag_node);
                 }
                 (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &dag_node),
                 _ => {}
@@ -147,7 +147,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             for dag_node in visited {
                 self.left.dag_nodes_max -= 1;
                 self.pin.frontier.pass(FrontierPart::Visited, dag_node);
-                self.store.unwant(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &dag_node);
+                self.store.remove_from_frontier(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &dag_node);
                 each(self, &dag_node)?;
             }
         }

@@ -217,7 +217,7 @@ impl KeySpace {
     }
 
     pub(crate) fn root_of(self, pin: &GradualPin) -> Vec<u8> {
-        self.root(pin.owner.as_ref(), pin.spelled_root(), pin.mode, &pin.name)
+        self.root(pin.owner.as_ref(), pin.root_with_cid_version(), pin.mode, &pin.name)
     }
 
     pub(crate) fn root(self, owner: Option<&Owner>, root: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {

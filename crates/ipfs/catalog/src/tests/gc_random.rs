@@ -129,12 +129,12 @@ proptest! {
 
     #[test]
     fn no_import_loses_a_block_that_was_found_for_it(steps in prop::collection::vec(any::<(u8, u8)>(), 0..60)) {
-        let mut world = Simulation::new();
+        let mut fixture = Simulation::new();
         for (kind, choice) in steps {
-            world.step(kind, choice);
-            prop_assert_eq!(world.lost(), None);
+            fixture.step(kind, choice);
+            prop_assert_eq!(fixture.lost(), None);
         }
-        world.catch_up(usize::MAX);
-        prop_assert_eq!(super::history::image(&world.node), super::history::image(&world.newest));
+        fixture.catch_up(usize::MAX);
+        prop_assert_eq!(super::history::image(&fixture.node), super::history::image(&fixture.newest));
     }
 }

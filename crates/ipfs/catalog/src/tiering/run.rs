@@ -69,7 +69,7 @@ impl ColdRun {
     }
 
     /// Removes a block from its location, if it has one.
-    pub(crate) fn unplace(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
+    pub(crate) fn remove_location(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
         let Some(location) = self.location(view, &name)? else { return Ok(()) };
         self.vacate(view, name, length, location)
     }

@@ -176,7 +176,8 @@ impl DumpPage {
         for (_, value) in self.records(RecordKind::Pins) {
             let pin = GradualPin::decode(value)?;
             if pin.phase == PinPhase::Complete && !pin.is_internal() {
-                let (root, GradualPin { mode, name, notes, owner, created, expires, .. }) = (pin.spelled_root(), pin);
+                let (root, GradualPin { mode, name, notes, owner, created, expires, .. }) =
+                    (pin.root_with_cid_version(), pin);
                 pins.push(DumpedPin { root, mode, name, notes, owner, created, expires });
             }
         }

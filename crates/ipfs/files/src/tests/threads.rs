@@ -15,7 +15,7 @@ use crate::add::add;
 use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::file::FileBuilder;
 use crate::dag::profile::Profile;
-use crate::decoding::{decode_aside, decoding_cost};
+use crate::decoding::{decode_offloaded, decoding_cost};
 use crate::hashing::{HashJobSize, HashQueue, PieceRead, UploadEvent};
 use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
@@ -42,7 +42,7 @@ fn large_directories_are_built_on_another_thread() {
 
 #[test]
 fn large_blocks_are_decoded_on_another_thread_unless_they_are_leaves() {
-    let is_aside = |codec, block: &[u8]| needs_blocking_thread(decode_aside(decoding_cost(codec, block), || ()));
+    let is_aside = |codec, block: &[u8]| needs_blocking_thread(decode_offloaded(decoding_cost(codec, block), || ()));
     // A data field of 65,536 bytes.
     let leaf = [&[0x0a_u8, 0x80, 0x80, 0x04][..], &vec![7; 1 << 16][..]].concat();
     assert!(is_aside(Codec::DAG_CBOR, &leaf));

@@ -32,7 +32,7 @@ use crate::connections::timeouts::{
 };
 
 /// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
-pub(crate) async fn converse<S>(
+pub(crate) async fn serve_http2<S>(
     stream: S,
     router: Router,
     handle: Arc<ConnectionHandle>,

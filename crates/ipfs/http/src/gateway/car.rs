@@ -8,7 +8,7 @@ use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::walk::{DuplicatePolicy, UnknownCodecs, WalkLimits, WalkOptions, WalkVisit};
-use blockraft_files::internal::{CidMap, decode_aside, download_block, visits_large};
+use blockraft_files::internal::{CidMap, decode_offloaded, download_block, visits_large};
 use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, VisitError};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
@@ -28,7 +28,7 @@ use crate::gateway::streamed::{streamed, unsent};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
 #[derive(Debug, Error)]
-enum CarFault {
+enum CarStreamError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
     #[error(transparent)]
@@ -43,7 +43,7 @@ enum CarFault {
     TooMany,
 }
 
-impl CarFault {
+impl CarStreamError {
     fn access(&self) -> Option<&AccessError> {
         match self {
             Self::Fetch(FetchError::Access(error))
@@ -56,7 +56,7 @@ impl CarFault {
     }
 }
 
-type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarFault>>;
+type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarStreamError>>;
 
 /// Sends the blocks that `form` chooses.
 pub(crate) async fn car(
@@ -102,7 +102,7 @@ pub(crate) async fn car(
         Some(_) | None => Vec::new(),
     };
     let below: CarBlockStream = match entity {
-        Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarFault::from).boxed(),
+        Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarStreamError::from).boxed(),
         None => all(access.clone(), vec![end.clone()], repeats),
     };
     // The length check read no bytes, and the status can report a failing bucket only before the first byte is sent. So
@@ -121,7 +121,7 @@ pub(crate) async fn car(
 
 /// The links of a value inside of a block of `codec`, in the order of the bytes.
 async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, GatewayError> {
-    let found = decode_aside(value.len(), move || links(codec, &value, LinksLimits::NONE)).await;
+    let found = decode_offloaded(value.len(), move || links(codec, &value, LinksLimits::NONE)).await;
     found.map_err(|error| GatewayError::of(StatusCode::NOT_IMPLEMENTED, &error))
 }
 
@@ -136,7 +136,7 @@ fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> CarBlockSt
     let options = WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
     let block = |visit| match visit {
         WalkVisit::Block { cid, block, .. } => Ok((cid, block)),
-        WalkVisit::Missing { cid, .. } => Err(CarFault::from(FetchError::Absent(AbsentBlock { cid }))),
+        WalkVisit::Missing { cid, .. } => Err(CarStreamError::from(FetchError::Absent(AbsentBlock { cid }))),
     };
     visits_large(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
@@ -147,7 +147,7 @@ fn file(
     root: Cid,
     blocks: CarBlockStream,
     repeats: CarRepeats,
-) -> BoxStream<'static, Result<Bytes, CarFault>> {
+) -> BoxStream<'static, Result<Bytes, CarStreamError>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);
     let mut met = 0_usize;
     let mut sent = CidMap::new(&access.memory_budget());
@@ -156,7 +156,7 @@ fn file(
         // A malicious DAG of 100 blocks can have 2^50 paths.
         met += 1;
         if met > BLOCKS_MAX {
-            return Err(CarFault::TooMany);
+            return Err(CarStreamError::TooMany);
         }
         if repeats == CarRepeats::LeftOut && !sent.add(&Cid::v1(cid.codec(), *block.multihash()))? {
             return Ok(None);
@@ -164,7 +164,7 @@ fn file(
         debug_assert!(matches!(cid.target(), CidTarget::Stored(_)), "identity CIDs have no block to send");
         let name = *block.multihash();
         let [head, bytes] = encoder.section(&cid, block.into_bytes());
-        let bytes = download_block(access.clone(), name, bytes).map_err(CarFault::from);
+        let bytes = download_block(access.clone(), name, bytes).map_err(CarStreamError::from);
         Ok(Some(stream::iter([Ok(head)]).chain(bytes).boxed()))
     });
     let pieces = pieces.filter_map(|section| std::future::ready(section.transpose())).try_flatten();

@@ -48,7 +48,7 @@ pub(crate) async fn fallback(
     if status.is_redirection() {
         return Ok(Some(RedirectAction::Redirect(redirect(
             status,
-            &destination.location(gateway_request.spelled_query.as_deref()),
+            &destination.location(gateway_request.raw_query.as_deref()),
         ))));
     }
     gateway_request.path = site.page(&destination).await?;

@@ -96,7 +96,7 @@ impl ChosenFormat {
                 let text = "only /ipns/NAME has an ipns-record; ask for raw, car or tar";
                 return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
             }
-            name => match VALUE_FORMS.iter().find(|form| form.name == name) {
+            name => match VALUE_FORMATS.iter().find(|form| form.name == name) {
                 Some(form) => ResponseFormat::Value(*form),
                 None => return Ok(Self::CONTENT),
             },
@@ -117,7 +117,7 @@ pub(crate) fn is_record(query: &GatewayQuery, headers: &HeaderMap) -> bool {
 
 /// Whether the specifications have a format of this name.
 pub(crate) fn is_format(name: &str) -> bool {
-    matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMS.iter().any(|form| form.name == name)
+    matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMATS.iter().any(|form| form.name == name)
 }
 
 impl CarFormat {
@@ -185,7 +185,7 @@ fn accepted(headers: &HeaderMap) -> Option<AcceptedFormat> {
             "application/vnd.ipld.car" => "car",
             "application/x-tar" => "tar",
             "application/vnd.ipfs.ipns-record" => "ipns-record",
-            other => VALUE_FORMS.iter().find(|form| form.media_type == other)?.name,
+            other => VALUE_FORMATS.iter().find(|form| form.media_type == other)?.name,
         };
         let parameters = parts.filter_map(|parameter| {
             let (name, value) = parameter.split_once('=')?;
@@ -204,7 +204,7 @@ fn accepted(headers: &HeaderMap) -> Option<AcceptedFormat> {
 impl ValueFormat {
     /// The format of blocks of `codec`, if they hold a value.
     pub(crate) fn of(codec: Codec) -> Option<Self> {
-        VALUE_FORMS.into_iter().find(|form| form.codecs.first() == Some(&codec))
+        VALUE_FORMATS.into_iter().find(|form| form.codecs.first() == Some(&codec))
     }
 
     /// Whether browsers can show the bytes.
@@ -219,7 +219,7 @@ impl ValueFormat {
 }
 
 /// The formats for blocks that hold a value. The first codec is the format's own.
-const VALUE_FORMS: [ValueFormat; 4] = [
+const VALUE_FORMATS: [ValueFormat; 4] = [
     ValueFormat { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
     ValueFormat { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },
     ValueFormat { name: "json", media_type: "application/json", codecs: &[Codec::JSON, Codec::DAG_JSON] },

@@ -21,7 +21,7 @@ impl ResponseHeaders {
     pub(crate) fn begin(gateway_request: &GatewayRequest, traversal: &PathTraversal, etag: &str) -> Self {
         let mut headers = Self(HeaderMap::new());
         let roots: Vec<String> = traversal.roots.iter().map(Cid::to_string).collect();
-        headers.set(PATH, &gateway_request.spelled);
+        headers.set(PATH, &gateway_request.raw_path);
         headers.set(ROOTS, &roots.join(","));
         headers.set(header::ETAG, etag);
         headers.set(header::CACHE_CONTROL, IMMUTABLE);
@@ -29,7 +29,7 @@ impl ResponseHeaders {
         if let Some(missing) = &gateway_request.chosen.missing_in_query {
             headers.set(
                 header::CONTENT_LOCATION,
-                &format!("{}?{}", gateway_request.spelled, gateway_request.query.with(missing)),
+                &format!("{}?{}", gateway_request.raw_path, gateway_request.query.with(missing)),
             );
         }
         headers

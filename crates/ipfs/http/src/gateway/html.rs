@@ -30,20 +30,20 @@ pub(crate) fn page_headers(gateway_request: &GatewayRequest, traversal: &PathTra
 
 /// The redirect to the address with a slash at the end. Browsers resolve relative links against the last slash.
 pub(crate) fn add_slash(gateway_request: &GatewayRequest) -> Response {
-    let query = gateway_request.spelled_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = gateway_request.raw_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
     (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, directory(gateway_request) + &query)]).into_response()
 }
 
 /// The client's path with one slash at each end. Two leading slashes would name another host.
 pub(crate) fn directory(gateway_request: &GatewayRequest) -> String {
-    let names = gateway_request.spelled.split('/').filter(|name| !name.is_empty());
+    let names = gateway_request.raw_path.split('/').filter(|name| !name.is_empty());
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
 }
 
 /// The prefix of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
 pub(crate) fn gateway(gateway_request: &GatewayRequest) -> Option<String> {
     let root =
-        gateway_request.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
+        gateway_request.raw_path.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
     if root.as_ref() == Some(&gateway_request.path.root) || matches!(gateway_request.start, PathRoot::Name { .. }) {
         return Some(String::new());
     }
@@ -53,8 +53,8 @@ pub(crate) fn gateway(gateway_request: &GatewayRequest) -> Option<String> {
 
 /// The start of a page, up to a heading with the path, in which each name is a link.
 pub(crate) fn opening(gateway_request: &GatewayRequest, title: &str) -> String {
-    let (mut address, space, top) = if let PathRoot::Name { spelled, .. } = &gateway_request.start {
-        (escape(spelled), "ipns", visible(spelled.trim_start_matches("/ipns/")))
+    let (mut address, space, top) = if let PathRoot::Name { raw_path, .. } = &gateway_request.start {
+        (escape(raw_path), "ipns", visible(raw_path.trim_start_matches("/ipns/")))
     } else {
         let root = &gateway_request.path.root;
         (
@@ -64,7 +64,7 @@ pub(crate) fn opening(gateway_request: &GatewayRequest, title: &str) -> String {
         )
     };
     let mut path = format!("/{space}/<a href=\"{}\">{top}</a>", if address.is_empty() { "/" } else { &address });
-    for name in gateway_request.spelled_names() {
+    for name in gateway_request.requested_names() {
         address += &format!("/{}", encode(name));
         path += &format!("/<a href=\"{address}\">{}</a>", visible(&String::from_utf8_lossy(name)));
     }

@@ -35,7 +35,7 @@ pub(crate) async fn listing(
     let gateway = gateway(gateway_request);
     let mut head = opening(gateway_request, "Index of")
         + "<table>\n<tr><th>Name</th><th>CID</th><th>DAG size in bytes</th></tr>\n";
-    if !gateway_request.spelled_names().is_empty() {
+    if !gateway_request.requested_names().is_empty() {
         head += &format!("<tr><td><a href=\"{dir}..\">..</a></td></tr>\n");
     }
     let rows = stream::iter(first.map(Ok)).chain(entries);

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, CidTarget, Codec};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::dag::value::{NoSuchStep, Value};
 use blockraft_files::dag::{codec, dag_jose};
-use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decode_aside};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decode_offloaded};
 use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 
@@ -149,7 +149,7 @@ impl PathTraversal {
         let decode = |bytes: &Bytes| {
             let node = node.clone();
             let bytes = bytes.clone();
-            decode_aside(bytes.len(), move || {
+            decode_offloaded(bytes.len(), move || {
                 let index = DirectoryIndex::decode(&node, &bytes);
                 index.map(Arc::new).map_err(|error| GatewayError::of(StatusCode::NOT_FOUND, &error))
             })
@@ -193,7 +193,7 @@ impl PathTraversal {
         let inside = cid.clone();
         let bytes = bytes.clone();
         let names = names.to_vec();
-        match decode_aside(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
+        match decode_offloaded(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
             InBlockTarget::Link(link, left) => {
                 if let Some(block) = block {
                     self.pass(cid, block)?;

@@ -15,9 +15,9 @@ use crate::gateway::query::GatewayQuery;
 pub(crate) struct GatewayRequest {
     pub(crate) path: ContentPath,
     /// The path as the client wrote it: percent-encoded.
-    pub(crate) spelled: String,
+    pub(crate) raw_path: String,
     /// The query as the client wrote it.
-    pub(crate) spelled_query: Option<String>,
+    pub(crate) raw_query: Option<String>,
     pub(crate) start: PathRoot,
     pub(crate) query: GatewayQuery,
     pub(crate) chosen: ChosenFormat,
@@ -33,7 +33,7 @@ pub(crate) enum PathRoot {
     /// The host.
     Host,
     /// `/ipns/NAME`, whose value has the first `depth` names of the path.
-    Name { spelled: String, depth: usize },
+    Name { raw_path: String, depth: usize },
 }
 
 /// Whether the response has a body.
@@ -46,25 +46,25 @@ pub(crate) enum BodyMode {
 impl GatewayRequest {
     /// A request for `/ipfs/CID/…`.
     pub(crate) fn read(request: Parts) -> Result<Self, GatewayError> {
-        let spelled = request.uri.path().to_owned();
-        Self::new(request, PathRoot::Cid, &spelled.clone(), spelled)
+        let raw_path = request.uri.path().to_owned();
+        Self::new(request, PathRoot::Cid, &raw_path.clone(), raw_path)
     }
 
     /// A request to a host that stands for `root`.
     pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, GatewayError> {
         // In `Location`, two leading slashes would name another host. Browsers take a backslash for a slash.
-        let spelled = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
-        Self::new(request, PathRoot::Host, &format!("/ipfs/{root}{spelled}"), spelled)
+        let raw_path = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
+        Self::new(request, PathRoot::Host, &format!("/ipfs/{root}{raw_path}"), raw_path)
     }
 
     /// A request below `start`, which is `/ipns/NAME` with this value.
     pub(crate) fn named(start: &str, value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
-        let spelled = request.uri.path().to_owned();
+        let raw_path = request.uri.path().to_owned();
         let ContentPath { root, names } = value;
-        let rest = spelled.strip_prefix(start).unwrap_or_default();
-        let start = PathRoot::Name { spelled: start.to_owned(), depth: names.len() };
+        let rest = raw_path.strip_prefix(start).unwrap_or_default();
+        let start = PathRoot::Name { raw_path: start.to_owned(), depth: names.len() };
         // The segments of the name's value are prepended afterwards, so that `..` can't escape from them.
-        let mut gateway_request = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
+        let mut gateway_request = Self::new(request, start, &format!("/ipfs/{root}{rest}"), raw_path)?;
         gateway_request.path.names.splice(0..0, names.iter().cloned());
         Ok(gateway_request)
     }
@@ -72,17 +72,17 @@ impl GatewayRequest {
     /// A request to a host that stands for a path below a root.
     pub(crate) fn below_path(value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
         let mut gateway_request = Self::below(&value.root, request)?;
-        gateway_request.start = PathRoot::Name { spelled: String::new(), depth: value.names.len() };
+        gateway_request.start = PathRoot::Name { raw_path: String::new(), depth: value.names.len() };
         gateway_request.path.names.splice(0..0, value.names.iter().cloned());
         Ok(gateway_request)
     }
 
     /// `whole` is the percent-encoded path under `/ipfs/`.
-    fn new(request: Parts, start: PathRoot, whole: &str, spelled: String) -> Result<Self, GatewayError> {
+    fn new(request: Parts, start: PathRoot, whole: &str, raw_path: String) -> Result<Self, GatewayError> {
         let Parts { method, uri, headers, .. } = request;
         let below = whole.strip_prefix("/ipfs/").unwrap_or_default();
         let path = format!("ipfs://{below}").parse().map_err(|error: ParsePathError| {
-            let text = format!("invalid path {spelled:?}");
+            let text = format!("invalid path {raw_path:?}");
             let GatewayError { text: cause, .. } = GatewayError::of(StatusCode::BAD_REQUEST, &error);
             GatewayError::new(StatusCode::BAD_REQUEST, format!("{text}: {cause}"))
         })?;
@@ -94,7 +94,7 @@ impl GatewayRequest {
         let chosen = ChosenFormat::read(&query, &headers)?;
         let wants = if method == Method::HEAD { BodyMode::HeadersOnly } else { BodyMode::Bytes };
         let gateway_request =
-            Self { path, spelled, start, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
+            Self { path, raw_path, start, raw_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
         if gateway_request.headers.contains_key("service-worker")
             && gateway_request.path.names.is_empty()
             && !gateway_request.is_directory()
@@ -109,7 +109,7 @@ impl GatewayRequest {
     }
 
     /// The names that the client wrote.
-    pub(crate) fn spelled_names(&self) -> &[Bytes] {
+    pub(crate) fn requested_names(&self) -> &[Bytes] {
         match self.start {
             PathRoot::Name { depth, .. } => self.path.names.get(depth..).unwrap_or_default(),
             PathRoot::Cid | PathRoot::Host => &self.path.names,
@@ -118,7 +118,7 @@ impl GatewayRequest {
 
     /// Whether the path has a slash at the end.
     pub(crate) fn is_directory(&self) -> bool {
-        self.spelled.ends_with('/')
+        self.raw_path.ends_with('/')
     }
 
     /// Whether the client asks for stored content only, without a wait.

@@ -124,7 +124,7 @@ fn mutated_paths_stay_below_the_root_of_their_host() {
             return false;
         };
         assert_eq!(gateway_request.path.root, root);
-        assert!(gateway_request.spelled.starts_with('/') && !gateway_request.spelled[1..].starts_with(['/', '\\']));
+        assert!(gateway_request.raw_path.starts_with('/') && !gateway_request.raw_path[1..].starts_with(['/', '\\']));
         true
     });
 }

@@ -7,7 +7,7 @@ use blockraft_blocks::Codec;
 use blockraft_files::BlockAccess;
 use blockraft_files::dag::codec;
 use blockraft_files::dag::value::Value;
-use blockraft_files::internal::decode_aside;
+use blockraft_files::internal::decode_offloaded;
 
 use crate::gateway::block::read;
 use crate::gateway::conditions::unmet;
@@ -50,7 +50,7 @@ pub(crate) async fn value_page(
         "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
          <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"
     );
-    let text = decode_aside(bytes.len(), move || {
+    let text = decode_offloaded(bytes.len(), move || {
         match codec::decode(codec, &bytes) {
             Ok(value) => page.show(&value),
             Err(error) => page.text += &visible(&GatewayError::of(StatusCode::OK, &error).text),

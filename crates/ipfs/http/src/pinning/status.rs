@@ -105,7 +105,7 @@ impl PinningStatus {
     }
 
     /// Whether pinning steps can make progress, and no fetch is performing them.
-    pub(crate) const fn goes_on(&self) -> bool {
+    pub(crate) const fn should_continue(&self) -> bool {
         match self {
             Self::Queued | Self::Pinning => true,
             Self::FetchFailed { missing, .. } => missing.is_empty(),

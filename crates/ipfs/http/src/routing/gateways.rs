@@ -98,7 +98,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
                 debug!(%error, "gateway_not_recorded");
             }
         }
-        sleep(LOOK_PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -109,4 +109,4 @@ fn label(peer_id: &str) -> Label {
 }
 
 /// The pause between two checks of the record.
-const LOOK_PAUSE: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);

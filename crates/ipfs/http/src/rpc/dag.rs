@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::PinRoot;
 use blockraft_files::BlockAccess;
 use blockraft_files::dag::codec as values;
-use blockraft_files::internal::{CidMap, MemoryReservation, decode_aside};
+use blockraft_files::internal::{CidMap, MemoryReservation, decode_offloaded};
 use bytes::Bytes;
 use serde_json::json;
 
@@ -31,7 +31,7 @@ pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
             let bytes = whole(&node, part).await?;
-            let block = decode_aside(bytes.len(), move || -> Result<Block, RpcError> {
+            let block = decode_offloaded(bytes.len(), move || -> Result<Block, RpcError> {
                 Ok(Block::hash(hash, values::encode(stored, &values::decode(input, &bytes)?)?))
             });
             let block = block.await?;
@@ -49,7 +49,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let shown = codec(&call.query, "output-codec", Codec::DAG_JSON)?;
     let target = follow(&call.access(), call.query.argument()?).await?;
     let (block, mut memory) = block_with_memory(&call.access(), &target.cid).await?;
-    let bytes = decode_aside(block.len(), move || -> Result<Vec<u8>, RpcError> {
+    let bytes = decode_offloaded(block.len(), move || -> Result<Vec<u8>, RpcError> {
         let value = values::decode(target.cid.codec(), &block)?;
         let steps: Vec<&str> = target.steps.iter().map(String::as_str).collect();
         Ok(values::encode(shown, value.resolve(&steps)?.value)?)

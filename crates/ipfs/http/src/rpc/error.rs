@@ -101,11 +101,11 @@ impl<E: Error + Send + Sync + 'static> From<E> for RpcError {
         {
             return Self::absent(&PinRoot::any(first.dag_node).cid());
         }
-        let mut fault = fault_of(&error).unwrap_or(RpcErrorKind::Operation);
+        let mut fault = error_kind_of(&error).unwrap_or(RpcErrorKind::Operation);
         let mut message = error.to_string();
         let mut cause = error.source();
         while let Some(error) = cause {
-            fault = fault_of(error).unwrap_or(fault);
+            fault = error_kind_of(error).unwrap_or(fault);
             message = format!("{message}: {error}");
             cause = error.source();
         }
@@ -136,7 +136,7 @@ impl IntoResponse for RpcError {
 }
 
 /// The error kind that one cause in a chain implies for the whole error, if any.
-fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
+fn error_kind_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
     if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
         return Some(RpcErrorKind::Request);
     }

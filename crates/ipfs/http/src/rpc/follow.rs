@@ -6,7 +6,7 @@ use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::{ContentPath, ParsePathError, ResolveError};
 use blockraft_files::dag::value::Value;
-use blockraft_files::internal::decode_aside;
+use blockraft_files::internal::decode_offloaded;
 use blockraft_files::{ResolvePathError, resolve};
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
@@ -92,7 +92,7 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget
         let codec = cid.codec();
         let bytes = bytes_of(&access.node, &cid).await?;
         let inside = steps.clone();
-        let link = decode_aside(bytes.len(), move || link_inside(codec, &bytes, &inside, failure)).await?;
+        let link = decode_offloaded(bytes.len(), move || link_inside(codec, &bytes, &inside, failure)).await?;
         let Some((next, taken)) = link else { return Ok(PathTarget { cid, steps }) };
         names.drain(..taken);
         cid = next;
@@ -125,7 +125,7 @@ async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid,
             let bytes = bytes_of(&access.node, cid).await?;
             let cid = cid.clone();
             let name = name.clone();
-            let found = decode_aside(bytes.len(), move || -> Result<Option<Cid>, RpcError> {
+            let found = decode_offloaded(bytes.len(), move || -> Result<Option<Cid>, RpcError> {
                 if UnixFsNode::read(&cid, &bytes).is_ok() {
                     return Err(error.into());
                 }

@@ -7,7 +7,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::PinRoot;
 use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_files::internal::{CidMap, LinkStack, decode_aside, decoding_cost};
+use blockraft_files::internal::{CidMap, LinkStack, decode_offloaded, decoding_cost};
 use blockraft_node::Node;
 use bytes::Bytes;
 use tokio::task::coop::consume_budget;
@@ -138,7 +138,7 @@ pub(crate) async fn push_links(
     let codec = cid.codec();
     let bytes = bytes_of(node, cid).await?;
     let mut stack = mem::take(pending);
-    *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, RpcError> {
+    *pending = decode_offloaded(decoding_cost(codec, &bytes), move || -> Result<LinkStack, RpcError> {
         if codec == Codec::DAG_PB {
             for link in PbNode::decode_shared(&bytes)?.links.into_iter().rev() {
                 stack.push(&link.cid, &link.name.filter(|_| has_names).unwrap_or_default(), number)?;

@@ -7,7 +7,7 @@ use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::internal::{MemoryReservation, decode_aside, decoding_cost};
+use blockraft_files::internal::{MemoryReservation, decode_offloaded, decoding_cost};
 use blockraft_files::{Content, OpenError, list, open, open_with_metadata};
 use blockraft_input::date;
 use bytes::Bytes;
@@ -106,10 +106,10 @@ impl DirectoryLister {
         let codec = cid.codec();
         let bytes = bytes_of(&self.access.node, cid).await?;
         if codec != Codec::DAG_PB {
-            let cids = decode_aside(decoding_cost(codec, &bytes), move || links(codec, &bytes, LinksLimits::WIDE));
+            let cids = decode_offloaded(decoding_cost(codec, &bytes), move || links(codec, &bytes, LinksLimits::WIDE));
             return Ok(cids.await?.into_iter().map(|cid| Entry { name: Bytes::new(), cid, total_size: 0 }).collect());
         }
-        let node = decode_aside(decoding_cost(codec, &bytes), move || PbNode::decode_shared(&bytes)).await?;
+        let node = decode_offloaded(decoding_cost(codec, &bytes), move || PbNode::decode_shared(&bytes)).await?;
         let links = node.links.into_iter();
         let entry =
             |PbLink { name, cid, size }| Entry { name: name.unwrap_or_default(), cid, total_size: size.unwrap_or(0) };

@@ -87,20 +87,20 @@ impl PinAdder {
 
     /// Keeps the text up to date that a client gets at its timeout.
     async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
-        let goes_on = format!(
+        let should_continue = format!(
             "the fetch of {root} continues in the background; `ipfs pin rm` cancels it, but also removes your other pins \
              of this CID"
         );
-        self.deadline.remark(Some(goes_on.clone()));
+        self.deadline.remark(Some(should_continue.clone()));
         loop {
-            sleep(LOOK_PAUSE).await;
+            sleep(POLL_INTERVAL).await;
             let Ok(Some(fetch)) = self.set.fetch_state(pin, Consistency::Local).await else { continue };
             let missing =
                 if let Ok(PinState::Lacks(missing)) = self.set.state(pin).await { missing } else { Vec::new() };
             let awaited = awaited(&fetch, &missing).map(|awaited| format!("; {awaited}")).unwrap_or_default();
-            self.deadline.remark(Some(format!("{goes_on}{awaited}")));
+            self.deadline.remark(Some(format!("{should_continue}{awaited}")));
         }
     }
 }
 
-const LOOK_PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);

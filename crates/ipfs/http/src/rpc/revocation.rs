@@ -25,7 +25,7 @@ pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
 
 async fn removal(node: Node, name: TokenName, token: Token) {
     loop {
-        sleep(LOOK_PERIOD).await;
+        sleep(POLL_PERIOD).await;
         // In a task: this future is polled only with the body, and a suspended read keeps one of the node's few read slots.
         let node = node.clone();
         let label = name.token_label();
@@ -37,4 +37,4 @@ async fn removal(node: Node, name: TokenName, token: Token) {
     }
 }
 
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);

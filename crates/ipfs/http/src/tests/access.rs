@@ -211,7 +211,7 @@ async fn no_trace_holds_a_secret() {
     assert_eq!(secure.post(&text, "block/put", b"abc").await.status, 200);
     assert_eq!(secure.post(&text, "block/put", b"more").await.status, 507);
     assert_eq!(secure.post(&format!("{text}0"), "block/put", b"x").await.status, 401);
-    let (client, _connection) = tls::converse(secure.connect(secure.site.api, "h2").await).await;
+    let (client, _connection) = tls::serve_http2(secure.connect(secure.site.api, "h2").await).await;
     let mut request = tls::asked("/metrics");
     request.headers_mut().insert("authorization", format!("Bearer {text}").parse().unwrap());
     assert_eq!(tls::ask(&client, request).await.unwrap().status(), 200);

@@ -26,7 +26,7 @@ use crate::tests::client::{Ending, TestResponse};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
-use crate::tests::tls::converse;
+use crate::tests::tls::serve_http2;
 use crate::{HttpConfig, TlsCertificate};
 
 /// Starts a server that streams each request's body back.
@@ -67,7 +67,7 @@ async fn rest(mut stream: TcpStream, mut bytes: Vec<u8>) -> TestResponse {
 async fn begin_http2() -> (ConnectionDrain, SendRequest<Bytes>, SendStream<Bytes>, RecvStream) {
     let (trusted, certificate, key) = certificate();
     let (address, drain) = echo_server(Some(TlsCertificate::new(&certificate, &key).unwrap())).await;
-    let mut client = converse(connect(address, &trusted, "h2").await).await.0.ready().await.unwrap();
+    let mut client = serve_http2(connect(address, &trusted, "h2").await).await.0.ready().await.unwrap();
     let (response, upload) = client.send_request(http2_request(), false).unwrap();
     (drain, client, upload, response.await.unwrap().into_body())
 }

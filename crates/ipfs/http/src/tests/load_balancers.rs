@@ -14,7 +14,7 @@ use crate::tests::client::{ask, request};
 use crate::tests::secure::{Secure, connect_with};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
-use crate::tests::tls::{self, asked, converse};
+use crate::tests::tls::{self, asked, serve_http2};
 
 /// Starts an upload that never ends, and returns the first status.
 async fn stall(address: SocketAddr) -> (TcpStream, String) {
@@ -68,7 +68,7 @@ async fn an_address_at_its_connection_limit_gets_health_checks_and_status_429() 
 #[tokio::test]
 async fn an_overflow_connection_with_http_2_serves_a_health_check_and_closes() {
     let secure = Secure::new(|config| config.connections_max = 0).await;
-    let (client, connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+    let (client, connection) = serve_http2(secure.connect(secure.site.api, "h2").await).await;
     assert_eq!(tls::ask(&client, asked("/health")).await.unwrap().status(), 200);
     let _ended = timeout(Duration::from_secs(60), connection).await.expect("closed before the idle timeout");
 }
@@ -77,7 +77,7 @@ async fn an_overflow_connection_with_http_2_serves_a_health_check_and_closes() {
 async fn idle_connections_outlast_a_minute_but_slow_headers_dont() {
     let secure = Secure::new(|_| {}).await;
     with_stopped_clock(async {
-        let (http_2, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+        let (http_2, _connection) = serve_http2(secure.connect(secure.site.api, "h2").await).await;
         assert_eq!(tls::ask(&http_2, asked("/health")).await.unwrap().status(), 200);
         let mut clients = Vec::new();
         for _ in 0..2 {
@@ -115,7 +115,7 @@ async fn both_ports_accept_tls_1_2_and_1_3() {
         for version in [&TLS12, &TLS13] {
             let stream = connect_with(&[version], address, &secure.trusted, "h2").await;
             assert_eq!(stream.get_ref().1.protocol_version(), Some(version.version));
-            let (client, _connection) = converse(stream).await;
+            let (client, _connection) = serve_http2(stream).await;
             assert_eq!(tls::ask(&client, asked("/pins")).await.unwrap().status(), 401);
         }
     }

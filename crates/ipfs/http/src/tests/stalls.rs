@@ -13,7 +13,7 @@ use crate::tests::client::{Ending, TestResponse, ask, exchange, request};
 use crate::tests::secure::{Secure, upload};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
-use crate::tests::tls::{self, asked, converse};
+use crate::tests::tls::{self, asked, serve_http2};
 
 /// The path of a CAR file that is larger than the buffers of both sockets.
 async fn large(site: &Site) -> String {
@@ -123,9 +123,9 @@ async fn a_paused_http_2_stream_gives_way() {
     .await;
     let path = large(&secure.site).await;
     with_stopped_clock(async {
-        let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+        let (client, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
         let mut paused = tls::ask(&client, asked(&path)).await.unwrap().into_body();
-        let (other, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+        let (other, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
         let started = tokio::time::Instant::now();
         while as_time_passes(tls::ask(&other, asked("/ipfs/bafkqaaa"))).await.unwrap().status() == 429 {}
         assert!(started.elapsed() >= STALL_GRACE && started.elapsed() < STALL_TIMEOUT);

@@ -26,7 +26,7 @@ use crate::{HttpConfig, TlsCertificate, TokenScope};
 
 pub(crate) type Connection = JoinHandle<Result<(), h2::Error>>;
 
-pub(crate) async fn converse(
+pub(crate) async fn serve_http2(
     stream: tokio_rustls::client::TlsStream<TcpStream>,
 ) -> (SendRequest<bytes::Bytes>, Connection) {
     assert_eq!(stream.get_ref().1.alpn_protocol(), Some(b"h2".as_slice()));
@@ -48,7 +48,7 @@ pub(crate) async fn ask(
 #[tokio::test]
 async fn kubo_finds_an_open_gateway_with_its_probe() {
     let secure = Secure::new(|config| config.public_reads = true).await;
-    let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+    let (client, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
     let mut request = asked("/ipfs/bafkqaaa");
     request.headers_mut().insert("accept", "application/vnd.ipld.raw".parse().unwrap());
     let response = ask(&client, request).await.unwrap();
@@ -73,7 +73,7 @@ async fn long_headers_are_refused_behind_tls() {
     let secure = Secure::new(|config| config.public_reads = true).await;
     let long = format!("X-Long: {}", "x".repeat(17 << 10));
     assert_eq!(secure.ask(secure.site.gateway, "GET", "/ipfs/bafkqaaa", &[&long]).await.status, 431);
-    let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+    let (client, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
     // The client library wants to know the server's limits first.
     assert_eq!(ask(&client, asked("/ipfs/bafkqaaa")).await.unwrap().status(), 200);
     let mut many = asked("/ipfs/bafkqaaa");
@@ -102,7 +102,7 @@ async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
     let mut clients = Vec::new();
     let mut unread = Vec::new();
     for _ in 0..2 {
-        let (client, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+        let (client, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
         for _ in 0..64 {
             let response = ask(&client, asked(&target)).await.unwrap();
             assert_eq!(response.status(), StatusCode::OK);
@@ -110,7 +110,7 @@ async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
         }
         clients.push(client);
     }
-    let (third, _connection) = converse(secure.connect(secure.site.gateway, "h2").await).await;
+    let (third, _connection) = serve_http2(secure.connect(secure.site.gateway, "h2").await).await;
     let refused = ask(&third, asked(&target)).await.unwrap();
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
     assert_eq!(refused.headers()["retry-after"], "1");
@@ -121,7 +121,7 @@ async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
 async fn an_error_behind_the_first_line_arrives_before_the_reset() {
     let secure = Secure::new(|_| {}).await;
     let token = token(&secure.site.access.node, "ci", TokenScope::Write, None, None).await;
-    let (client, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+    let (client, _connection) = serve_http2(secure.connect(secure.site.api, "h2").await).await;
     let part = |content: &[u8]| {
         [b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"\"\r\n\r\n", content, b"\r\n"].concat()
     };
@@ -152,7 +152,7 @@ async fn uploads_on_one_connection_all_finish_although_they_exceed_the_memory_bu
     let secure = Secure::new(|_| {}).await;
     let token = token(&secure.site.access.node, "ci", TokenScope::Write, None, None).await;
     secure.site.access.node.memory_budget().set_total(2_560 << 10);
-    let (client, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
+    let (client, _connection) = serve_http2(secure.connect(secure.site.api, "h2").await).await;
     let mut responses = Vec::new();
     for byte in 0..6_u8 {
         let head = b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n";
@@ -224,7 +224,7 @@ async fn idle_clients_lose_their_connections() {
     half.write_all(&[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".as_slice(), &settings, &headers].concat()).await.unwrap();
     closed(Box::new(half)).await;
 
-    let (client, connection) = converse(connect(address, &trusted, "h2").await).await;
+    let (client, connection) = serve_http2(connect(address, &trusted, "h2").await).await;
     assert_eq!(ask(&client, asked("/")).await.unwrap().status(), 200);
     let _ended = timeout(Duration::from_secs(90), connection).await.expect("a closed connection");
 }
@@ -242,7 +242,7 @@ async fn a_response_that_nobody_takes_is_dropped_and_doesnt_look_whole() {
         }))
     };
     let (address, trusted) = behind_tls(Router::new().route("/long", get(long))).await;
-    let (client, _connection) = converse(connect(address, &trusted, "h2").await).await;
+    let (client, _connection) = serve_http2(connect(address, &trusted, "h2").await).await;
     let mut stalled = ask(&client, asked("/long")).await.unwrap();
     assert_eq!(timeout(2 * STALL_TIMEOUT, dropped.recv()).await, Ok(None));
     let body = stalled.body_mut();

@@ -31,7 +31,7 @@ pub trait ClockHost: PinKeeperHost {
     fn wall_clock(&self) -> u64;
 
     /// How long the member withholds its clock reports after its clock has jumped ahead.
-    fn doubt_time(&self) -> Duration {
+    fn clock_jump_delay(&self) -> Duration {
         Duration::from_secs(3_600)
     }
 
@@ -44,7 +44,7 @@ pub trait ClockHost: PinKeeperHost {
 /// Reports the wall clock whenever another pin has become due by that clock, or the last report is ahead of the clock.
 /// Every member runs this future, which never completes.
 pub async fn report_clock(host: Arc<dyn ClockHost>) {
-    let mut clock_jumps = ClockJumpDetector::new(host.now(), host.wall_clock(), host.doubt_time());
+    let mut clock_jumps = ClockJumpDetector::new(host.now(), host.wall_clock(), host.clock_jump_delay());
     loop {
         host.sleep(BEAT).await;
         if let Err(error) = report(&*host, &mut clock_jumps).await {
@@ -75,8 +75,8 @@ pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDete
 pub async fn expire_pins(host: Arc<dyn ClockHost>) {
     let mut round = None;
     loop {
-        let goes_on = expire(&*host, &mut round).await.inspect_err(|error| debug!(%error, "pins_not_expired"));
-        host.sleep(if goes_on.unwrap_or(false) { PAGE_PAUSE } else { BEAT }).await;
+        let should_continue = expire(&*host, &mut round).await.inspect_err(|error| debug!(%error, "pins_not_expired"));
+        host.sleep(if should_continue.unwrap_or(false) { PAGE_PAUSE } else { BEAT }).await;
     }
 }
 

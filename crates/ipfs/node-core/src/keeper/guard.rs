@@ -21,7 +21,7 @@ pub struct GcGuard {
     /// Locked only outside the runtime.
     pins: Arc<Mutex<IncompletePins>>,
     /// When the bucket last failed. A stalled pin may have been waiting for the links of blocks in the bucket.
-    hindered: Mutex<Option<Duration>>,
+    note_cluster_failure: Mutex<Option<Duration>>,
     /// The last pin whose DAG proved too large, remembered so that a GC pause needs only one walk.
     large: Mutex<Option<PinId>>,
 }
@@ -69,7 +69,7 @@ impl GcGuard {
 
     /// Records a bucket failure: stalled pins are protected too, for two minutes from `now`.
     pub fn note_bucket_failure(&self, now: Duration) {
-        *self.hindered.lock() = Some(now);
+        *self.note_cluster_failure.lock() = Some(now);
     }
 
     /// Takes the blocks that pins need out of `garbage`. The rest may be collected at once, unless there is a pause.
@@ -90,8 +90,8 @@ impl GcGuard {
             self.follow(replica).await?;
             let pins = Arc::clone(&self.pins);
             let now = replica.now();
-            let hindered = *self.hindered.lock();
-            let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, hindered)).await?;
+            let note_cluster_failure = *self.note_cluster_failure.lock();
+            let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, note_cluster_failure)).await?;
             moving.retain(|(pin, _)| walked.insert(*pin));
             if moving.is_empty() {
                 break;
@@ -195,7 +195,7 @@ impl IncompletePins {
         }
         if self.known.len() > KNOWN_MAX {
             let pins = self.known.pop_first().into_iter().chain(self.forgotten);
-            self.forgotten = pins.min_by_key(|(_, progress)| progress.standstill(now));
+            self.forgotten = pins.min_by_key(|(_, progress)| progress.stall(now));
         }
     }
 
@@ -204,10 +204,10 @@ impl IncompletePins {
         &mut self,
         rows: &KeeperCatalog,
         now: Duration,
-        hindered: Option<Duration>,
+        note_cluster_failure: Option<Duration>,
     ) -> Result<Vec<(PinId, ProtectedBlocks)>, RowError> {
-        let is_hindered = hindered.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
-        let counts = |progress: &PinProgress| is_hindered || progress.standstill(now) < STALL_TIMEOUT;
+        let is_hindered = note_cluster_failure.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
+        let counts = |progress: &PinProgress| is_hindered || progress.stall(now) < STALL_TIMEOUT;
         let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));
         let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, ProtectedBlocks::Unknown)));
         let ids = self.known.iter().filter(|(_, progress)| self.has_missed || counts(progress)).map(|(id, _)| *id);

@@ -22,7 +22,7 @@ pub trait KeeperReplica: Send + Sync {
     fn now(&self) -> Duration;
 
     /// Runs blocking work.
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Reads the links from a block. An absent or malformed block has none.
     async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError>;
@@ -53,7 +53,7 @@ pub enum FillOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// Further steps can hold more blocks.
-    InPart,
+    Partial,
     /// Only absent blocks are left.
     Lacks,
     /// A block is malformed, or exceeds a limit.
@@ -76,7 +76,7 @@ impl KeeperError {
         Self { text: cause.to_string(), is_busy: false }
     }
 
-    /// Whether [`KeeperReplica::run_aside`] dropped a read, which says nothing about the storage.
+    /// Whether [`KeeperReplica::run_offloaded`] dropped a read, which says nothing about the storage.
     #[must_use]
     pub const fn is_busy(&self) -> bool {
         self.is_busy
@@ -90,7 +90,7 @@ pub(crate) async fn read<T: Send + 'static>(
 ) -> Result<T, KeeperError> {
     let rows = replica.rows().clone();
     let (done, result) = oneshot::channel();
-    replica.run_aside(Box::new(move || drop(done.send(read(&rows))))).await;
+    replica.run_offloaded(Box::new(move || drop(done.send(read(&rows))))).await;
     let busy = |_| KeeperError { text: "the node is too busy to read the pins, or is stopping".into(), is_busy: true };
     result.await.map_err(busy)?.map_err(KeeperError::new)
 }

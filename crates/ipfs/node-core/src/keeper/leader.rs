@@ -46,7 +46,7 @@ async fn follow(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
                 pins.extend(record.ok().and_then(|record| record.value).map(|pin| (id, pin)));
             }
         }
-        if scan.goes_on() {
+        if scan.should_continue() {
             let page = scan.next(host).await.inspect_err(report);
             rest = if page.is_ok() { PAGE_PAUSE } else { FAILURE_REST };
             pins.extend(page.unwrap_or_default());
@@ -78,7 +78,7 @@ impl TaskQueue {
         loop {
             host.sleep(REFILL_PERIOD).await;
             scan.is_wanted |= core::mem::take(&mut self.pin_queue.lock().has_overflowed);
-            if scan.goes_on() && self.pin_queue.lock().has_capacity() {
+            if scan.should_continue() && self.pin_queue.lock().has_capacity() {
                 let page = scan.next(host).await.inspect_err(report);
                 self.offer(&page.unwrap_or_default(), host.now());
             }

@@ -22,7 +22,7 @@ impl PinProgress {
         }
     }
 
-    pub(crate) const fn standstill(&self, now: Duration) -> Duration {
+    pub(crate) const fn stall(&self, now: Duration) -> Duration {
         now.saturating_sub(self.since)
     }
 }

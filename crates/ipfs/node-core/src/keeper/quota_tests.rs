@@ -101,7 +101,7 @@ impl KeeperReplica for Member {
         *self.now.lock()
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         work();
     }
 

@@ -13,7 +13,7 @@ pub(crate) struct PinScan {
 }
 
 impl PinScan {
-    pub(crate) const fn goes_on(&self) -> bool {
+    pub(crate) const fn should_continue(&self) -> bool {
         self.is_wanted || self.after.is_some()
     }
 

@@ -118,7 +118,7 @@ async fn fill(
     pin: GradualPin,
     task_state: &mut PinTaskState,
 ) -> Result<NextRun, KeeperError> {
-    if !core::mem::take(&mut task_state.is_under_way) && task_state.progress.standstill(host.now()) < IDLE_TIME {
+    if !core::mem::take(&mut task_state.is_under_way) && task_state.progress.stall(host.now()) < IDLE_TIME {
         return Ok(NextRun::After(LOOK));
     }
     let stopped = pin.is_over_quota().then(|| pin.clone());
@@ -134,7 +134,7 @@ async fn fill(
             NextRun::Done
         }
         FillOutcome::Gone => NextRun::Done,
-        FillOutcome::InPart => {
+        FillOutcome::Partial => {
             task_state.is_under_way = true;
             NextRun::After(Duration::ZERO)
         }
@@ -177,8 +177,8 @@ async fn measure(host: &Arc<dyn PinKeeperHost>, pin: PinId, time_max: Duration) 
     let clock = Arc::new(Arc::clone(host));
     let alive = Arc::downgrade(&clock);
     let deadline = host.now().saturating_add(time_max);
-    let goes_on = move || alive.upgrade().is_some_and(|clock| clock.now() < deadline);
-    if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, goes_on)).await? {
+    let should_continue = move || alive.upgrade().is_some_and(|clock| clock.now() < deadline);
+    if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, should_continue)).await? {
         host.commit(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;
     }
     Ok(NextRun::Done)
@@ -199,11 +199,11 @@ async fn drop_leftover(
     task_state: &PinTaskState,
 ) -> Result<NextRun, KeeperError> {
     let root = read(host, |rows| rows.reference(&Label::mfs_reference())).await?.value;
-    if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.spelled_root()) {
+    if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.root_with_cid_version()) {
         return Ok(NextRun::Done);
     }
     let timeout = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
-    if task_state.progress.standstill(host.now()) < timeout {
+    if task_state.progress.stall(host.now()) < timeout {
         return Ok(NextRun::After(LOOK));
     }
     host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| NextRun::Done)
@@ -221,7 +221,7 @@ async fn drop_interim(
     let pin = read(host, move |rows| rows.gradual_pin(&original)).await?.value;
     let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
     let Some(pin) = pin.filter(is_alike) else { return Ok(NextRun::Done) };
-    if pin.phase != PinPhase::Complete || task_state.progress.standstill(host.now()) < LEFTOVER_TIME {
+    if pin.phase != PinPhase::Complete || task_state.progress.stall(host.now()) < LEFTOVER_TIME {
         return Ok(NextRun::Stuck(LOOK));
     }
     host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| NextRun::Done)

@@ -24,7 +24,7 @@ pub struct BatchReadMachine {
 pub enum BatchReadStep {
     /// Take a read index, wait until the read index and `at_least` are applied here, then continue with
     /// [`BatchReadStep::Look`].
-    ComeUp {
+    CatchUp {
         /// The index that must also be applied here.
         at_least: LogIndex,
     },
@@ -54,7 +54,7 @@ impl BatchReadMachine {
         let must_apply = consistency.must_apply();
         let (basis, step) = match (proof, must_apply) {
             (Some(proof), _) => (ReadBasis::Freshness(proof), BatchReadStep::Look),
-            (None, Some(at_least)) => (ReadBasis::Sufficient, BatchReadStep::ComeUp { at_least }),
+            (None, Some(at_least)) => (ReadBasis::Sufficient, BatchReadStep::CatchUp { at_least }),
             (None, None) => (ReadBasis::Sufficient, BatchReadStep::Look),
         };
         let rows = AsOf { position: Position::ZERO, value: Vec::new() };
@@ -68,7 +68,7 @@ impl BatchReadMachine {
         if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
             // Absence is reported only after a read index that is younger than the request.
             self.basis = ReadBasis::Sufficient;
-            return BatchReadStep::ComeUp { at_least: self.at_least };
+            return BatchReadStep::CatchUp { at_least: self.at_least };
         }
         self.rows = rows;
         BatchReadStep::Stand
@@ -91,7 +91,7 @@ impl BatchReadMachine {
         if !is_founded {
             // A block vanished, or the proof expired because reading took long or this process was paused. The bytes
             // are right, but the blocks may have been deleted: take a read index.
-            return BatchReadStep::ComeUp { at_least: LogIndex::ZERO };
+            return BatchReadStep::CatchUp { at_least: LogIndex::ZERO };
         }
         if lacks { BatchReadStep::Look } else { BatchReadStep::Stand }
     }

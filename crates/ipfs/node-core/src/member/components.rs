@@ -51,7 +51,7 @@ pub struct MemberResources<'a> {
 /// The parts of a member, each with one owner.
 ///
 /// The gate belongs in a [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by the
-/// machine may run concurrently. The owner performs `effects` in order, and passes `tellings` to the gate in order. `P`
+/// machine may run concurrently. The owner performs `effects` in order, and passes `machine_inputs` to the gate in order. `P`
 /// is the handle of the data plane for a block.
 #[derive(Debug)]
 pub struct MemberComponents<P = BlockPayload> {
@@ -75,7 +75,7 @@ pub struct MemberComponents<P = BlockPayload> {
     /// Responds to the data plane's row queries, in order with the results of applied entries.
     pub told: Arc<AppliedFeed<P>>,
     /// Inputs for the data plane: the results of applied entries, and responses to row queries.
-    pub tellings: mpsc::UnboundedReceiver<ExchangeInput<P>>,
+    pub machine_inputs: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
     pub effects: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
     /// The status of the data plane, a few ticks old.
@@ -143,7 +143,7 @@ impl<P: MemberPayload> MemberComponents<P> {
         let in_force = state.memberships.last().map_or(&membership.1, |(_, newest)| newest);
         exchange.step(ExchangeInput::Membership { membership: in_force.clone() });
         exchange.leave_out_payloads(needs_no_payload, is_safe_in_bucket);
-        if let Some(lost) = state.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term)) {
+        if let Some(lost) = state.lost_tail.filter(|lost| !lost.is_recovered_by(state.last.position.term)) {
             exchange.await_lost_tail(lost);
         }
         exchange.step(ExchangeInput::Compacted { through: state.anchor.position.index });
@@ -156,7 +156,7 @@ impl<P: MemberPayload> MemberComponents<P> {
             replay.run(&state, (applied, rescued)).await.map_err(|source| StartError::ReadLog { group, source })?;
 
         let (effect_sender, effects) = mpsc::unbounded_channel();
-        let (told, tellings) = AppliedFeed::new();
+        let (told, machine_inputs) = AppliedFeed::new();
         let told = Arc::new(told);
         let (status_in, exchange_status) = watch::channel(exchange.status());
         let bodies = Arc::new(DecodedBodies::default());
@@ -171,7 +171,7 @@ impl<P: MemberPayload> MemberComponents<P> {
             rows,
             inline,
             told,
-            tellings,
+            machine_inputs,
             effects,
             exchange_status,
             log_sizes: found.sizes,

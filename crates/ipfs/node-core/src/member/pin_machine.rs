@@ -32,7 +32,7 @@ pub enum PinFillOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// The attempt ran out of time before the pin was complete.
-    InPart,
+    Partial,
     /// The pin was removed, or another request has abandoned it.
     Gone,
     /// Blocks are absent, or their links can't be read.
@@ -80,7 +80,7 @@ impl PinMachine {
     pub fn filled(&self, pin: PinId, filled: PinFillOutcome) -> PinStep {
         match filled {
             PinFillOutcome::Complete => PinStep::Respond(PinAttemptOutcome::Pinned { already: self.was_pinned }),
-            PinFillOutcome::InPart | PinFillOutcome::Gone => PinStep::Respond(PinAttemptOutcome::Again),
+            PinFillOutcome::Partial | PinFillOutcome::Gone => PinStep::Respond(PinAttemptOutcome::Again),
             PinFillOutcome::Failed => {
                 let notes = self.notes.clone();
                 PinStep::Abandon(pin, DagCommand::Request(RequestCommand::AbandonPin { pin, notes }))

@@ -37,8 +37,8 @@ pub enum ReadScope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadStep {
     /// Take a read index that is younger than this step, apply the log here up to the read index and `at_least`, then
-    /// call [`came_up`](ReadMachine::came_up).
-    ComeUp {
+    /// call [`on_caught_up`](ReadMachine::on_caught_up).
+    CatchUp {
         /// The index that must also be applied here.
         at_least: LogIndex,
     },
@@ -112,7 +112,7 @@ impl ReadMachine {
     pub fn begin(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
         self.state = ReadStage::Coming;
         match self.consistency {
-            Consistency::Linearizable => Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO }),
+            Consistency::Linearizable => Ok(ReadStep::CatchUp { at_least: LogIndex::ZERO }),
             Consistency::Local => {
                 let seen = self.look(replica_view)?;
                 Ok(self.seen(seen, ReadBasis::Sufficient))
@@ -125,7 +125,7 @@ impl ReadMachine {
                     }
                 }
                 // Absence is reported only after a read index that is younger than the request.
-                Ok(ReadStep::ComeUp { at_least: at_least.index })
+                Ok(ReadStep::CatchUp { at_least: at_least.index })
             }
         }
     }
@@ -134,7 +134,7 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn came_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+    pub fn on_caught_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
         let seen = self.look(replica_view)?;
         match core::mem::replace(&mut self.state, ReadStage::Coming) {
             ReadStage::Doubting(block) => {
@@ -170,7 +170,7 @@ impl ReadMachine {
         // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
         // again.
         self.state = ReadStage::Doubting(block);
-        Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO })
+        Ok(ReadStep::CatchUp { at_least: LogIndex::ZERO })
     }
 
     fn seen(&mut self, seen: AsOf<Option<BlockRecord>>, basis: ReadBasis) -> ReadStep {

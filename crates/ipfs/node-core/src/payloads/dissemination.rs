@@ -347,9 +347,9 @@ impl<P: Payload> Dissemination<P> {
         let late = |put: &OpenPut| put.stage == PutStage::Waiting && round.now >= put.deadline;
         // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
         let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
-        let goes_on =
+        let should_continue =
             |put: &OpenPut| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
-        for op in sorted_keys(&self.puts, |put| late(put) && !goes_on(put)) {
+        for op in sorted_keys(&self.puts, |put| late(put) && !should_continue(put)) {
             self.fail(op, PutFailure::NoQuorum, round);
         }
         self.advance_all(round);

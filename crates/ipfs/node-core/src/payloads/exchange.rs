@@ -68,7 +68,7 @@ pub struct Exchange<P> {
     replayed: LogIndex,
     /// The last compacted index, and the index up to which the ledger has released the compacted names.
     compacted: LogIndex,
-    let_go: LogIndex,
+    release_held: LogIndex,
     /// The leader's view of the logs, for computing replication lag; none unless this node leads.
     lag_inputs: Option<LagInputs>,
     length_conflicts: u64,
@@ -110,7 +110,7 @@ impl<P: Payload> Exchange<P> {
             applied: LogIndex::ZERO,
             replayed: LogIndex::ZERO,
             compacted: LogIndex::ZERO,
-            let_go: LogIndex::ZERO,
+            release_held: LogIndex::ZERO,
             lag_inputs: None,
             length_conflicts: 0,
             may_fetch: false,
@@ -186,7 +186,7 @@ impl<P: Payload> Exchange<P> {
             ExchangeInput::AppendDropped { positions } => {
                 let waited_for = self.gate.waiting_for();
                 for name in self.gate.dropped(&positions, &mut self.ledger) {
-                    self.fetches.unwant(name, FetchPurpose::Gate(LogIndex::ZERO));
+                    self.fetches.remove_from_frontier(name, FetchPurpose::Gate(LogIndex::ZERO));
                 }
                 if waited_for != self.gate.waiting_for() {
                     self.out.push(ExchangeEffect::GateMoved);
@@ -213,7 +213,7 @@ impl<P: Payload> Exchange<P> {
                 self.disseminate(|puts, round| puts.advance_all(round));
             }
         }
-        self.draw_consequences();
+        self.process_changes();
     }
 
     /// Takes the effects requested since the last call, in order.
@@ -240,12 +240,12 @@ impl<P: Payload> Exchange<P> {
         let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
         self.length_conflicts += held.conflicts;
         for name in held.unwanted {
-            self.fetches.unwant(name, FetchPurpose::Gate(LogIndex::ZERO));
+            self.fetches.remove_from_frontier(name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         for (named, index) in held.wanted {
             self.want(named, FetchPurpose::Gate(index));
         }
-        self.draw_consequences();
+        self.process_changes();
         admitted
     }
 
@@ -283,7 +283,7 @@ impl<P: Payload> Exchange<P> {
         for named in lacking {
             self.want(named, FetchPurpose::Proposal(origin));
         }
-        self.draw_consequences();
+        self.process_changes();
         ProposalAdmission::Wait
     }
 
@@ -315,12 +315,12 @@ impl<P: Payload> Exchange<P> {
         for named in names {
             self.ledger.log_lost(named.name, LogEnd::Compacted);
         }
-        self.let_go = self.ledger.compacted(through);
+        self.release_held = self.ledger.compacted(through);
     }
 
     fn tick(&mut self) {
         self.now += 1;
-        if self.let_go < self.compacted {
+        if self.release_held < self.compacted {
             self.compact();
         }
         self.may_fetch = true;
@@ -464,7 +464,7 @@ impl<P: Payload> Exchange<P> {
 
     fn close_proposal(&mut self, ticket: ProposalTicket) {
         for name in self.proposals.close(ticket, &mut self.ledger) {
-            self.fetches.unwant(name, FetchPurpose::Proposal(None));
+            self.fetches.remove_from_frontier(name, FetchPurpose::Proposal(None));
         }
     }
 
@@ -476,7 +476,7 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Processes all consequences of an event: finished waits, names with a changed state, fetches that may start.
-    fn draw_consequences(&mut self) {
+    fn process_changes(&mut self) {
         loop {
             if let Some(completed) = self.ledger.next_completed() {
                 self.completed(completed);
@@ -557,11 +557,11 @@ impl<P: Payload> Exchange<P> {
                 GateProgress::Closer => {}
                 GateProgress::Unmoved => self.length_conflicts += 1,
             }
-            self.fetches.unwant(named.name, FetchPurpose::Gate(LogIndex::ZERO));
+            self.fetches.remove_from_frontier(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         // Every waiting proposal wanted the payload, including proposals still waiting for other payloads.
         for _ in 0..self.proposals.waiting_for(named.name) {
-            self.fetches.unwant(named.name, FetchPurpose::Proposal(None));
+            self.fetches.remove_from_frontier(named.name, FetchPurpose::Proposal(None));
         }
         for settled in self.proposals.durable(named) {
             match settled {

@@ -160,7 +160,7 @@ impl Fetches {
     }
 
     /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late response is ignored.
-    pub(crate) fn unwant(&mut self, name: Multihash, purpose: FetchPurpose) {
+    pub(crate) fn remove_from_frontier(&mut self, name: Multihash, purpose: FetchPurpose) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let before = want.rank();
         match purpose {

@@ -77,7 +77,7 @@ impl Reclamation {
 
     /// Notes the term of a new entry, or of an installed snapshot.
     pub(crate) fn log_reaches(&mut self, term: Term) {
-        self.lost.take_if(|lost| lost.is_made_good_by(term));
+        self.lost.take_if(|lost| lost.is_recovered_by(term));
     }
 
     pub(crate) fn replay_finished(&mut self) {

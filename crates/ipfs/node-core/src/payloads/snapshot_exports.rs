@@ -183,7 +183,7 @@ impl SnapshotExports {
             return;
         }
         export.pinned = export.pinned.max(needed.after);
-        let is_level = applied.since(export.pinned) <= LEVEL_ENTRIES_MAX;
+        let is_level = applied.since(export.pinned) <= CAUGHT_UP_ENTRIES_MAX;
         if core::mem::replace(&mut export.reading, ExportReadState::Over) != ExportReadState::Over {
             out.push(ExchangeEffect::CloseExport { export: ticket });
         }
@@ -299,4 +299,4 @@ fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: Snap
 }
 
 /// A receiver that is at most this many entries behind counts as caught up.
-const LEVEL_ENTRIES_MAX: u64 = 16;
+const CAUGHT_UP_ENTRIES_MAX: u64 = 16;

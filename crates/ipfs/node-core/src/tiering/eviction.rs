@@ -70,7 +70,7 @@ impl Evictor {
             && let Some((mut rank, through)) = ranks.covering(bytes - low)
         {
             let compacted = compact(round, through).await?;
-            if compacted < through && tiering_state.is_crowded(&round.policy) {
+            if compacted < through && tiering_state.is_nearly_full(&round.policy) {
                 // The log still needs some of the chosen copies, and puts are waiting for space, so evict copies of a
                 // higher rank instead. Measure again first, since the puts during the first walk may have been counted
                 // twice.

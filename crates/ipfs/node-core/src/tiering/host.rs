@@ -36,7 +36,7 @@ pub trait TieringHost: Send + Sync {
     fn random(&self) -> u32;
 
     /// Runs blocking work.
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Commits a command, and waits for the local catalog. Returns the command's position; `None` for a refused
     /// command.
@@ -170,7 +170,7 @@ impl dyn TieringHost + '_ {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, ColdError> {
         let (done, result) = oneshot::channel();
-        self.run_aside(Box::new(move || drop(done.send(work())))).await;
+        self.run_offloaded(Box::new(move || drop(done.send(work())))).await;
         result.await.map_err(|_| ColdError::Local("the node is stopping".into()))
     }
 

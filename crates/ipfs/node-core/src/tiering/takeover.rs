@@ -156,8 +156,8 @@ impl BucketPrefix {
         let mut left = time;
         let mut has_response = false;
         while !left.is_zero() && !has_response {
-            sleep(left.min(LOOK_PAUSE)).await;
-            left = left.saturating_sub(LOOK_PAUSE);
+            sleep(left.min(POLL_INTERVAL)).await;
+            left = left.saturating_sub(POLL_INTERVAL);
             has_response = !self.names(PROBES).await?.contains(CALL);
         }
         self.delete_unmarked(&key).await?;
@@ -184,7 +184,7 @@ fn time_of(id: &str) -> u64 {
 /// Enough bits for the seconds up to a year with four digits.
 const TIME_BITS: u32 = 37;
 
-const LOOK_PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// No log gets this long. The random name of a backup's pack rarely looks like a smaller log position.
 const ENTRIES_MAX: u64 = 1 << 40;

@@ -94,15 +94,15 @@ impl TieringState {
 
     /// Whether the local capacity is nearly used up.
     #[must_use]
-    pub fn is_crowded(&self, policy: &ColdPolicy) -> bool {
+    pub fn is_nearly_full(&self, policy: &ColdPolicy) -> bool {
         policy.is_crowded_by(self.local_bytes())
     }
 
     /// Whether a put should wait a moment: the local capacity is nearly used up, and packs keep freeing space.
     #[must_use]
-    pub fn is_tight(&self, policy: &ColdPolicy, now: Duration) -> bool {
+    pub fn should_delay_put(&self, policy: &ColdPolicy, now: Duration) -> bool {
         let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
-        self.is_crowded(policy) && since < policy.beat * MOVING_BEATS
+        self.is_nearly_full(policy) && since < policy.beat * MOVING_BEATS
     }
 
     /// Notes a pack that was found missing or wrong. The next report marks the pack.

@@ -84,9 +84,9 @@ fn read(
 ) -> Result<AuditFinding, AuditError> {
     let export = rows.export()?;
     drop(viewing);
-    let goes_on = || finding_slot.strong_count() > 0;
-    let digest = export.digest(&goes_on)?;
-    let recount = (scope == AuditScope::Holds).then(|| export.recount(&goes_on)).transpose()?;
+    let should_continue = || finding_slot.strong_count() > 0;
+    let digest = export.digest(&should_continue)?;
+    let recount = (scope == AuditScope::Holds).then(|| export.recount(&should_continue)).transpose()?;
     for fault in recount.iter().flat_map(|recount| &recount.examples) {
         error!(%fault, "holds_miscounted");
     }

@@ -170,7 +170,7 @@ impl GarbageCollector {
             return Ok(());
         }
         let mut budget = policy.blocks_per_second.max(1) as usize;
-        for _ in 0..PAGES_PER_LOOK {
+        for _ in 0..PAGES_PER_POLL {
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
             let is_old = |(_, row): &&(Multihash, BlockRecord)| row.created.index < before;
             let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(budget).collect();
@@ -232,7 +232,7 @@ const POLL_PERIOD: Duration = Duration::from_secs(1);
 const LONG_PAUSE: Duration = Duration::from_secs(600);
 
 /// The maximum number of pages read per poll, low enough not to slow down concurrent client reads.
-const PAGES_PER_LOOK: usize = 10;
+const PAGES_PER_POLL: usize = 10;
 
 /// The number of full walks per grace period, if there are few blocks.
 const WALKS_PER_GRACE: u32 = 24;

@@ -50,7 +50,7 @@ impl BlockReader {
     pub(crate) async fn pause_advice(&self) -> Option<String> {
         let id = (*self.gc.paused_by.lock())?;
         let pin = self.look_up(Consistency::Local, move |rows| rows.gradual_pin(&id)).await.ok()?.value?;
-        let cid = pin.spelled_root().cid();
+        let cid = pin.root_with_cid_version().cid();
         if pin.is_mfs_pin() {
             return Some(format!("an MFS change pins {cid}; the pause ends with that `files` command"));
         }

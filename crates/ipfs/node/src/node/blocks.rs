@@ -21,7 +21,7 @@ use crate::read_response::{BlockCount, ListPage, ReadResponse, Written};
 use crate::runtime;
 use crate::write::session_register::{OwnSession, SessionRegister};
 use crate::write::verifier::HashVerifier;
-use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
+use crate::write::writer::put_group::CONCURRENCY_MAX;
 
 impl Node {
     /// Puts a block: resolves when bytes and entry are durable on a quorum and the block is visible here or at the
@@ -197,7 +197,7 @@ impl Node {
             return vec![Err(error); multihashes.len()];
         }
         let delete = |multihash| self.delete_prepared(None, multihash);
-        stream::iter(multihashes).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
+        stream::iter(multihashes).map(delete).buffered(CONCURRENCY_MAX).collect().await
     }
 
     /// Deletes a block as the command `request_id` of a session.
@@ -219,7 +219,7 @@ impl Node {
             return vec![Err(error); multihashes.len()];
         }
         let delete = |(number, multihash)| self.delete_prepared(Some(request_id.plus(number)), multihash);
-        stream::iter((0..).zip(multihashes)).map(delete).buffered(SIDE_BY_SIDE_MAX).collect().await
+        stream::iter((0..).zip(multihashes)).map(delete).buffered(CONCURRENCY_MAX).collect().await
     }
 
     /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.

@@ -40,7 +40,7 @@ impl Node {
         let Some(root) = root.and_then(PinRoot::of) else { return Ok(None) };
         let found = self.shared.rows.find_pins(&root.dag_node(), PinMode::Recursive, &Label::mfs_pin());
         let found = found.map_err(|error| ReadError::Storage { what: error.to_string() })?;
-        Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
+        Ok(found.value.into_iter().find(|(_, pin)| pin.root_with_cid_version() == root).map(|(id, _)| id))
     }
 
     /// A handle to the MFS, without an import. A change that needs an import opens its own; a [draft](Mfs::draft) isn't

@@ -291,10 +291,10 @@ impl Node {
         let steps = async {
             for pin in pins {
                 let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
-                let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
-                while goes_on {
+                let mut should_continue = found.is_some_and(|found| found.phase == PinPhase::Releasing);
+                while should_continue {
                     let (outcome, step) = self.dag_command(DagCommand::AdvancePin { pin }).await?;
-                    goes_on = matches!(outcome, DagOutcome::PinGoesOn { .. });
+                    should_continue = matches!(outcome, DagOutcome::PinGoesOn { .. });
                     position = step;
                 }
             }

@@ -560,7 +560,7 @@ impl ReferenceMove {
 fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Result<Option<TenantVersion>, RowError> {
     for id in rows.retention(name)?.value.unwrap_or_default().pins {
         if let Some(pin) = rows.gradual_pin(&id)?.value
-            && pin.spelled_root().matches(&root)
+            && pin.root_with_cid_version().matches(&root)
             && let Some(tenant) = granted_tenant(rows, name, pin)?
         {
             return Ok(Some(TenantVersion { tenant, is_kept: true }));

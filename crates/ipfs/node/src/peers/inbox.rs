@@ -191,7 +191,7 @@ impl PeerInbox {
         if let Some(checksum) = checksum.filter(|_| self.keeps_checksums) {
             let receive = move || VouchedBlock::receive(name, body, checksum);
             // There is no result if the runtime is shutting down.
-            let received = if length < APART_BYTES_MIN {
+            let received = if length < OFFLOAD_BYTES_MIN {
                 receive()
             } else {
                 let Ok(received) = runtime::spawn_blocking(receive).await else { return };
@@ -221,4 +221,4 @@ impl PeerInbox {
 
 /// From this length on, a checksum takes several hundred microseconds, too long for a thread that also sends
 /// heartbeats.
-const APART_BYTES_MIN: usize = 4 << 20;
+const OFFLOAD_BYTES_MIN: usize = 4 << 20;

@@ -51,7 +51,7 @@ impl PinSet {
                                 (machine.filled(pin, PinFillOutcome::Complete), position)
                             }
                             Ok(PinProgress::GoesOn { position, .. }) => {
-                                (machine.filled(pin, PinFillOutcome::InPart), position)
+                                (machine.filled(pin, PinFillOutcome::Partial), position)
                             }
                             Err(PinError::Gone { .. }) => (machine.filled(pin, PinFillOutcome::Gone), position),
                             Err(error @ (PinError::Write(_) | PinError::Read(_))) => {

@@ -86,9 +86,9 @@ impl PinKeeperHost for KeeperHost {
     }
 
     async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
-        match self.node()?.advance_pin(pin, STRETCH).await {
+        match self.node()?.advance_pin(pin, WORK_SLICE).await {
             Ok(PinProgress::Complete { .. }) => Ok(FillOutcome::Complete),
-            Ok(PinProgress::GoesOn { .. }) => Ok(FillOutcome::InPart),
+            Ok(PinProgress::GoesOn { .. }) => Ok(FillOutcome::Partial),
             Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(FillOutcome::Lacks),
             Err(PinError::Gone { .. }) => Ok(FillOutcome::Gone),
             Err(error) if error.is_unfit() => Ok(FillOutcome::Unfit),
@@ -116,8 +116,8 @@ impl ClockHost for KeeperHost {
         milliseconds(runtime::wall_clock())
     }
 
-    fn doubt_time(&self) -> Duration {
-        runtime::keeper_wait(DOUBT_TIME)
+    fn clock_jump_delay(&self) -> Duration {
+        runtime::keeper_wait(CLOCK_JUMP_HOLD)
     }
 
     async fn expire(&self, id: PinId, command: DagCommand) -> Result<DagOutcome, KeeperError> {
@@ -126,7 +126,7 @@ impl ClockHost for KeeperHost {
         let record = RequestRecord::begin(RequestLog::Audit, None, || "pin/expire".to_owned());
         let owner = pin.owner.as_ref().map(|owner| format!("owner:{owner}"));
         record.by(|| "cluster".to_owned());
-        record.about(|| [pin.spelled_root().cid().to_string(), pin.name.to_string()].into_iter().chain(owner));
+        record.about(|| [pin.root_with_cid_version().cid().to_string(), pin.name.to_string()].into_iter().chain(owner));
         let outcome = self.commit(command).await?;
         match outcome {
             DagOutcome::PinReleasing => record.end(|| "done".to_owned()),
@@ -146,8 +146,8 @@ impl KeeperReplica for KeeperHost {
         KeeperReplica::now(&self.reader)
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
-        self.reader.run_aside(work).await;
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
+        self.reader.run_offloaded(work).await;
     }
 
     async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError> {
@@ -165,7 +165,7 @@ impl KeeperReplica for BlockReader {
         self.gc.begun.elapsed()
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         let done = self.read_aside(move |_| {
             work();
             Ok(())
@@ -192,7 +192,7 @@ impl BlockReader {
 }
 
 /// How long the node withholds a clock that has jumped ahead.
-const DOUBT_TIME: Duration = Duration::from_secs(3_600);
+const CLOCK_JUMP_HOLD: Duration = Duration::from_secs(3_600);
 
 /// Roughly how long the keeper works on one pin at a time.
-const STRETCH: Duration = Duration::from_secs(1);
+const WORK_SLICE: Duration = Duration::from_secs(1);

@@ -113,7 +113,8 @@ impl PinSet {
             let mut pins: Vec<PinInfo> = cover.immediate.into_iter().map(immediate).collect();
             for pin in cover.gradual {
                 let alike = rows.find_pins_of(pin.owner.as_ref(), &pin.root, pin.mode, &pin.name)?.value;
-                let found = alike.into_iter().find(|(_, found)| found.spelled_root() == pin.spelled_root());
+                let found =
+                    alike.into_iter().find(|(_, found)| found.root_with_cid_version() == pin.root_with_cid_version());
                 pins.extend(found.and_then(PinInfo::gradual));
             }
             Ok(AsOf { position, value: CoveringPinsPage { pins, untraced: cover.untraced, next: cover.next } })

@@ -65,8 +65,8 @@ impl PinInfo {
     /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to MFS.
     pub(crate) fn by_name((id, pin): (PinId, GradualPin)) -> Option<Self> {
         (pin.phase != PinPhase::Releasing && !pin.is_mfs_pin()).then(|| Self {
-            root: pin.spelled_root(),
-            cid: pin.spelled_root().cid(),
+            root: pin.root_with_cid_version(),
+            cid: pin.root_with_cid_version().cid(),
             extent: extent_of(pin.mode),
             is_complete: pin.phase == PinPhase::Complete,
             is_measured: pin.phase == PinPhase::Complete && !pin.needs_measuring(),

@@ -93,7 +93,7 @@ impl PinSet {
         root: PinRoot,
         options: &PinOptions,
     ) -> Result<Pinning, PinError> {
-        let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + STRETCH).await;
+        let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + WORK_SLICE).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
         // If GC has removed an identity placeholder, the next attempt stores it again.
         missing
@@ -204,4 +204,4 @@ impl PinTarget for PinSet {
 }
 
 /// How long one attempt works on a pin: well within the time that a client waits for a response.
-const STRETCH: Duration = Duration::from_secs(5);
+const WORK_SLICE: Duration = Duration::from_secs(5);

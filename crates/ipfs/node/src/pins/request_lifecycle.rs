@@ -41,10 +41,10 @@ impl PinSet {
     /// See [`PinError`]. The pin keeps what it holds.
     pub async fn fill(&self, pin: PinId) -> Result<(), PinError> {
         loop {
-            match self.node.advance_pin(pin, STRETCH).await {
+            match self.node.advance_pin(pin, WORK_SLICE).await {
                 Ok(PinProgress::GoesOn { .. }) => {}
                 Err(PinError::Write(WriteError::NotProposed { .. } | WriteError::Unknown { .. })) => {
-                    sleep(STRETCH).await;
+                    sleep(WORK_SLICE).await;
                 }
                 ended => return ended.map(drop),
             }
@@ -58,7 +58,7 @@ impl PinSet {
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn cancel(&self, pin: PinId) -> Result<(), WriteError> {
         if self.owner.is_none() {
-            return self.node.release_pin(pin, 2 * STRETCH).await.map(drop);
+            return self.node.release_pin(pin, 2 * WORK_SLICE).await.map(drop);
         }
         let (_, position) = self.request(None, RequestCommand::ReleasePin(pin)).await?;
         self.node.give_back(vec![pin], position).await;
@@ -77,7 +77,7 @@ impl PinSet {
             }
             None
         };
-        timeout(STRETCH, look).await.ok()?
+        timeout(WORK_SLICE, look).await.ok()?
     }
 
     pub(crate) fn open_pin_request<'a>(
@@ -124,7 +124,8 @@ impl PinSet {
         }
         // A step without the root would only make the pin look failed until the fetch is recorded.
         if self.has_root(&pin_request.cid).await?
-            && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, self.node.advance_pin(pin, MOMENT)).await
+            && let Ok(Ok(PinProgress::Complete { .. })) =
+                timeout(2 * LOCAL_SEARCH_TIMEOUT, self.node.advance_pin(pin, LOCAL_SEARCH_TIMEOUT)).await
         {
             return Ok(false);
         }
@@ -147,9 +148,9 @@ fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, Pin
 }
 
 /// How long a pin request looks for its blocks in the cluster. Kubo dials the delegates only after it has the response.
-const MOMENT: Duration = Duration::from_millis(250);
+const LOCAL_SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
 
-const STRETCH: Duration = Duration::from_secs(1);
+const WORK_SLICE: Duration = Duration::from_secs(1);
 
 /// The maximum number of blocks that are read when looking for a malformed block.
 const LOOKS_MAX: usize = 4;

@@ -195,7 +195,7 @@ fn follow<'a>(
         let deadline = reader.deadline();
         loop {
             step = match step {
-                BatchReadStep::ComeUp { at_least } => {
+                BatchReadStep::CatchUp { at_least } => {
                     reader.apply_read_index(deadline).await?;
                     reader.apply_through(at_least, deadline).await?;
                     BatchReadStep::Look

@@ -393,10 +393,10 @@ impl BlockReader {
             let mut was_repaired = false;
             loop {
                 step = match step {
-                    ReadStep::ComeUp { at_least } => {
+                    ReadStep::CatchUp { at_least } => {
                         self.apply_read_index(deadline).await?;
                         self.apply_through(at_least, deadline).await?;
-                        machine.came_up(self.replica_view()).map_err(storage)?
+                        machine.on_caught_up(self.replica_view()).map_err(storage)?
                     }
                     ReadStep::Copy => {
                         self.note_read(&multihash);
@@ -408,7 +408,7 @@ impl BlockReader {
                             return Err(ReadError::NoCopy { multihash });
                         }
                         let step = machine.copied(copy, self.replica_view()).map_err(storage)?;
-                        if matches!(step, ReadStep::ComeUp { .. }) {
+                        if matches!(step, ReadStep::CatchUp { .. }) {
                             trace!("read_became_stale");
                         }
                         step

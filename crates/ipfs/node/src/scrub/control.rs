@@ -74,7 +74,7 @@ impl ScrubRun {
             bytes += batch.iter().map(|(_, row)| hash_cost(row)).sum::<u64>();
             rest = behind;
         }
-        let mut checks = stream::iter(checks).buffered(SIDE_BY_SIDE);
+        let mut checks = stream::iter(checks).buffered(CONCURRENCY);
         let mut checked = 0;
         let mut bad = Vec::new();
         while bad.len() < STEP_REPAIRS
@@ -120,4 +120,4 @@ const STEP_BYTES: u64 = 64 << 20;
 const STEP_REPAIRS: usize = 48;
 
 /// The number of batches that a run checks concurrently.
-const SIDE_BY_SIDE: usize = 8;
+const CONCURRENCY: usize = 8;

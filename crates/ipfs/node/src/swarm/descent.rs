@@ -166,7 +166,7 @@ impl RunningFetch<'_> {
                 Ok(written) => written,
                 Err(ChargeError::Stopping) => return Err(FetchOutcome::Interrupted),
                 Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
-                    self.hindered(&error).await;
+                    self.note_cluster_failure(&error).await;
                     unpaid = blocks;
                     continue;
                 }
@@ -181,7 +181,7 @@ impl RunningFetch<'_> {
             }
             match failure {
                 Some(WriteError::Stopping) => return Err(FetchOutcome::Interrupted),
-                Some(error) => self.hindered(&error).await,
+                Some(error) => self.note_cluster_failure(&error).await,
                 None => {}
             }
         }

@@ -100,7 +100,7 @@ impl<'a> RunningFetch<'a> {
 
     /// Advances the pin briefly. Returns the missing blocks that it is stuck on.
     pub(super) async fn advance(&self) -> Result<Vec<DagNodeId>, FetchOutcome> {
-        match self.node.advance_pin(self.pin, STRETCH).await {
+        match self.node.advance_pin(self.pin, WORK_SLICE).await {
             Ok(PinProgress::Complete { .. }) => return Err(FetchOutcome::Complete),
             Ok(PinProgress::GoesOn { .. }) => {}
             Err(PinError::Incomplete { missing, .. }) => {
@@ -110,7 +110,7 @@ impl<'a> RunningFetch<'a> {
                 return Ok(absent);
             }
             Err(PinError::Gone { .. }) => return Err(FetchOutcome::Gone),
-            Err(error @ (PinError::Write(_) | PinError::Read(_))) => self.hindered(&error).await,
+            Err(error @ (PinError::Write(_) | PinError::Read(_))) => self.note_cluster_failure(&error).await,
             Err(error) => return Err(failed(&error)),
         }
         Ok(Vec::new())
@@ -138,9 +138,9 @@ impl<'a> RunningFetch<'a> {
     }
 
     /// Notes a failure of the cluster, and waits a moment.
-    pub(super) async fn hindered(&self, error: &(dyn Error + Send + Sync + 'static)) {
+    pub(super) async fn note_cluster_failure(&self, error: &(dyn Error + Send + Sync + 'static)) {
         self.progress.lock().obstacle = Some((Instant::now(), SwarmErrorKind::Failed.from_error(error).message));
-        sleep(STRETCH).await;
+        sleep(WORK_SLICE).await;
     }
 
     pub(super) fn set_stuck(&self, progress: &mut FetchProgress, is_stuck: bool) {
@@ -171,4 +171,4 @@ pub(super) fn failed(error: &(dyn Error + 'static)) -> FetchOutcome {
     FetchOutcome::Failed(SwarmErrorKind::Failed.from_error(error).message)
 }
 
-const STRETCH: Duration = Duration::from_millis(500);
+const WORK_SLICE: Duration = Duration::from_millis(500);

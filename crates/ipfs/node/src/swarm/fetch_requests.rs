@@ -220,7 +220,7 @@ impl PinSet {
                 }
                 Err(error) => return Err(PinError::from(error).into()),
             }
-            let _time_to_look = timeout(LOOK_PAUSE, ended).await;
+            let _time_to_look = timeout(POLL_INTERVAL, ended).await;
         }
     }
 }
@@ -258,4 +258,4 @@ const ATTEMPTS_MAX: usize = 8;
 const ORDERED_MAX: usize = 1_024;
 
 /// How often a waiting caller polls a fetch that runs on another member.
-const LOOK_PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -27,7 +27,7 @@ impl RunningFetch<'_> {
             if let Err(end) = self.check_allowed(&self.root) {
                 return end;
             }
-            let (still, obstacle) = self.standstill();
+            let (still, obstacle) = self.stall();
             if still >= self.config.fetch_timeout {
                 let first = || self.progress.lock().missing.first().map(|dag_node| PinRoot::any(*dag_node).cid());
                 let absent =
@@ -92,7 +92,7 @@ impl RunningFetch<'_> {
     }
 
     /// The time without progress, and a recent failure of the cluster. Counts the fetch as stuck after [`STUCK_AFTER`].
-    fn standstill(&self) -> (Duration, Option<String>) {
+    fn stall(&self) -> (Duration, Option<String>) {
         let mut progress = self.progress.lock();
         let still = progress.at.elapsed();
         self.set_stuck(&mut progress, still >= STUCK_AFTER);

@@ -124,9 +124,9 @@ impl Bucket {
         self.opened.lock().as_ref()?.prefix.clone().err()
     }
 
-    /// See [`TieringState::is_crowded`].
-    pub(crate) fn is_crowded(&self) -> bool {
-        self.gauge.is_crowded(&self.policy.lock())
+    /// See [`TieringState::is_nearly_full`].
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.gauge.is_nearly_full(&self.policy.lock())
     }
 
     fn known(&self, tier: u64) -> Option<Result<BucketPrefix, ColdError>> {

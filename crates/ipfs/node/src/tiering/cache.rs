@@ -65,7 +65,7 @@ struct RangeRequest {
 
 impl Default for BucketReadCache {
     fn default() -> Self {
-        let capacity = Semaphore::new(UNDER_WAY_KIB_MAX as usize);
+        let capacity = Semaphore::new(IN_FLIGHT_KIB_MAX as usize);
         let ahead = Arc::new(Semaphore::new(AHEAD_KIB_MAX));
         Self { state: Mutex::default(), budget: capacity, ahead }
     }
@@ -119,7 +119,7 @@ impl BucketReadCache {
     ) -> Option<(Vec<CacheClaim>, OwnedSemaphorePermit)> {
         let mut state = self.state.lock();
         let is_slow = state.slow_at.is_some_and(|at| at.elapsed() < SLOW_FOR);
-        if is_slow || (self.budget.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
+        if is_slow || (self.budget.available_permits() as u64) < IN_FLIGHT_KIB_MAX / 2 {
             return None;
         }
         let kib: u64 = blocks.iter().map(|(_, range)| ((range.end - range.start) >> 10).max(1)).sum();
@@ -228,13 +228,13 @@ impl BucketReadCache {
         range: Range<u64>,
     ) -> Result<Option<Bytes>, ColdError> {
         let begun = Instant::now();
-        let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX);
+        let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, IN_FLIGHT_KIB_MAX);
         let _capacity = self.budget.acquire_many(kib as u32).await;
         let progress = |_: usize| {
             let mut state = self.state.lock();
             let now = Instant::now();
             state.moved_at = Some(now);
-            if begun + BRISK_TIME_MAX < now {
+            if begun + SLOW_REQUEST_THRESHOLD < now {
                 state.slow_at = Some(now);
             }
         };
@@ -293,7 +293,7 @@ const RECENT_COST_MIN: u64 = 4 << 10;
 
 const AHEAD_KIB_MAX: usize = 48 << 10;
 
-const UNDER_WAY_KIB_MAX: u64 = 48 << 10;
+const IN_FLIGHT_KIB_MAX: u64 = 48 << 10;
 
 /// The minimum budget that a request takes, which limits the requests in flight to 96.
 const REQUEST_KIB_MIN: u64 = 512;
@@ -309,7 +309,7 @@ const GATHER_PAUSE: Duration = Duration::from_millis(1);
 const GATHER_PAUSES_MAX: u32 = 4;
 
 /// A request that takes longer shows that the link is saturated. Read-ahead is then suspended for [`SLOW_FOR`].
-const BRISK_TIME_MAX: Duration = Duration::from_secs(1);
+const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_secs(1);
 
 const SLOW_FOR: Duration = Duration::from_secs(5);
 

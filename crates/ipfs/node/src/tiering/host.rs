@@ -133,7 +133,7 @@ impl TieringHost for ColdHost {
         runtime::random() as u32
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         let work_token = self.work_token.clone();
         // The caller detects work that didn't finish.
         let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;

@@ -15,7 +15,7 @@ impl BlockReader {
     pub(crate) fn paces_puts(&self) -> bool {
         let (policy, leader) = (*self.bucket.policy.lock(), self.driver.roles().borrow().leader);
         let tier = || self.rows.tier().ok()?.value;
-        self.bucket.gauge.is_crowded(&policy)
+        self.bucket.gauge.is_nearly_full(&policy)
             && tier().zip(leader).is_some_and(|(tier, leader)| is_draining(&policy, &tier, leader))
     }
 
@@ -32,8 +32,9 @@ impl BlockReader {
                 paced_at = Instant::now();
             } else {
                 // The tiering state reflects the last pack slightly later than the catalog does.
-                let is_fresh = begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_crowded(&policy);
-                let expects_space = is_fresh || gauge.is_tight(&policy, self.clock.now());
+                let is_fresh =
+                    begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_nearly_full(&policy);
+                let expects_space = is_fresh || gauge.should_delay_put(&policy, self.clock.now());
                 if !expects_space || paced_at.elapsed() >= self.limits.request_timeout / 2 {
                     return;
                 }

@@ -160,12 +160,12 @@ fn bytes_of(claimed: &[ClaimedBlock]) -> usize {
 /// Whether hashing is too short to be worth a switch to another thread.
 fn is_quick(claimed: &[ClaimedBlock]) -> bool {
     let bytes = bytes_of(claimed);
-    bytes < APART_BYTES_MIN
+    bytes < OFFLOAD_BYTES_MIN
         || bytes < APART_IN_HARDWARE_BYTES_MIN && claimed.iter().all(|(name, _)| name.hash_code().is_in_hardware())
 }
 
 /// From this length on, hashing in software takes about a tenth of a millisecond.
-const APART_BYTES_MIN: usize = 16 << 10;
+const OFFLOAD_BYTES_MIN: usize = 16 << 10;
 
 /// The same threshold for hashing in hardware, large enough for a 256 KiB chunk and its envelope.
 const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;

@@ -385,7 +385,7 @@ impl CommandWriter {
 
     /// Waits for capacity for `puts` puts, at most `puts_max`, with `bytes` in total.
     async fn admit_puts(&self, reader: &BlockReader, puts: u32, bytes: u32) -> Result<WritePermit<'_>, WriteError> {
-        if reader.bucket.is_crowded() {
+        if reader.bucket.is_nearly_full() {
             Box::pin(self.closing.run_until_cancelled(reader.wait_for_space())).await;
         }
         let _permit = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;

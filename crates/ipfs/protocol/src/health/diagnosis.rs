@@ -56,7 +56,7 @@ pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthPr
         Some(Err(NoReport::NotAdmitted)) => vec![ProblemKind::NotAdmitted(address_of(seen, node))],
         Some(Err(NoReport::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
         Some(Err(NoReport::Unreachable(None))) | None => {
-            vec![ProblemKind::Down(seen.hearsay(node).find_map(|peer| peer.connect_failure.clone()))]
+            vec![ProblemKind::Down(seen.peer_reports_about(node).find_map(|peer| peer.connect_failure.clone()))]
         }
     };
     kinds.into_iter().map(|kind| problem(view, node, kind)).collect()
@@ -64,7 +64,7 @@ pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthPr
 
 /// `members admit` needs the address as it is configured, and the observer may know only the IP address.
 pub(crate) fn address_of(seen: &ClusterObservations, node: NodeId) -> Option<String> {
-    seen.hearsay(node).find_map(|peer| peer.address.clone()).or_else(|| seen.of(node)?.address.clone())
+    seen.peer_reports_about(node).find_map(|peer| peer.address.clone()).or_else(|| seen.of(node)?.address.clone())
 }
 
 fn reported_problems(seen: &ClusterObservations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {

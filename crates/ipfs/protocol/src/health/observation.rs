@@ -179,7 +179,7 @@ impl ClusterObservations {
     }
 
     /// What the other nodes say about `node`.
-    pub(crate) fn hearsay(&self, node: NodeId) -> impl Iterator<Item = &PeerReport> {
+    pub(crate) fn peer_reports_about(&self, node: NodeId) -> impl Iterator<Item = &PeerReport> {
         self.reports().flat_map(|report| &report.peers).filter(move |peer| peer.node == node)
     }
 }

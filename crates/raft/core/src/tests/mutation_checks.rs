@@ -1,6 +1,6 @@
 //! Every mutation in `tests/mutations/core.toml` must violate an invariant.
 //!
-//! Without the mutation, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MISTAKE`
+//! Without the mutation, the same seeds must pass. Part of `cargo xtask ci --only mutations`. `BLOCKRAFT_MUTATION`
 //! chooses a mutation by name.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -55,7 +55,7 @@ fn verdict(seed: u64, mutation: Option<&str>) -> Option<String> {
 fn every_mutation_is_noticed_and_its_absence_is_silent() {
     std::panic::set_hook(std::boxed::Box::new(|_| {}));
     let seeds = 3000;
-    let chosen = std::env::var("BLOCKRAFT_MISTAKE").ok();
+    let chosen = std::env::var("BLOCKRAFT_MUTATION").ok();
     let mut survivors = Vec::new();
     let mut furthest = 0;
     for &name in mutations::ALL {

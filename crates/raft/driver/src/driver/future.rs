@@ -67,7 +67,7 @@ impl Driver {
             let mut timer = pin!(sleep_until(first_tick));
             let turns = poll_fn(|context| {
                 let has_rung = timer.as_mut().poll(context).is_ready();
-                let Some(next_tick) = polled.take_turns(context.waker()) else { return Poll::Ready(()) };
+                let Some(next_tick) = polled.run_interleaved(context.waker()) else { return Poll::Ready(()) };
                 if has_rung {
                     timer.set(sleep_until(next_tick));
                     // The next poll starts the new timer.
@@ -129,7 +129,7 @@ struct PolledLoop<O: Send + 'static, G: AppendGate> {
 impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
     /// Runs a few iterations of the loop, and registers `waker` for further items. Returns the time of the next tick,
     /// or `None` once the driver has stopped.
-    fn take_turns(&mut self, waker: &Waker) -> Option<Instant> {
+    fn run_interleaved(&mut self, waker: &Waker) -> Option<Instant> {
         let (raft, apply) = self.running.as_mut()?;
         let turned = catch_unwind(AssertUnwindSafe(|| {
             let _entered = raft.span.clone().entered();

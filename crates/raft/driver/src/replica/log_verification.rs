@@ -10,7 +10,7 @@ use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// Begins a check if `alarm` reports a contradiction. Entries that aren't durable yet are sent again by the leader.
-    pub(super) fn look_into(&mut self, alarm: Alarm) {
+    pub(super) fn begin_verification(&mut self, alarm: Alarm) {
         let Alarm::ChainMismatch { from, position, ours, theirs } = alarm else { return };
         if self.durable < position.index {
             return;
@@ -21,9 +21,9 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// Continues a check that requested these entries.
-    pub(super) fn look_on(&mut self, request: RangeRead, result: &RangeResult) {
-        let goes_on = self.verification.read(request, result);
-        self.inquire(goes_on);
+    pub(super) fn continue_verification(&mut self, request: RangeRead, result: &RangeResult) {
+        let should_continue = self.verification.read(request, result);
+        self.inquire(should_continue);
     }
 
     fn inquire(&mut self, progress: Option<VerificationStep>) {

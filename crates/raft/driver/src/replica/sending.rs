@@ -18,7 +18,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     pub(super) fn entries_read(&mut self, request: RangeRead, result: RangeResult) {
-        self.look_on(request, &result);
+        self.continue_verification(request, &result);
         let Some(plan) = self.take_entries(request, result) else { return };
         self.perform(plan);
     }

@@ -6,7 +6,7 @@ use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{FAREWELL, keep_addresses};
+use super::{DISCONNECT_DELAY, keep_addresses};
 
 #[tokio::test(start_paused = true)]
 async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
@@ -31,7 +31,7 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
     });
     let mut keeping = Box::pin(keep_addresses(NodeId(1), memberships, Arc::clone(&transport) as _, [NodeId(2)].into()));
 
-    timeout(FAREWELL / 10, &mut keeping).await.unwrap_err();
+    timeout(DISCONNECT_DELAY / 10, &mut keeping).await.unwrap_err();
     assert_eq!(addresses(), ["owner:1", "log:1", "log:1"], "node 4 was removed before the start");
 
     driver.send_modify(|ActiveMembership { membership, .. }| {
@@ -39,14 +39,14 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
         membership.addresses.remove(&NodeId(5));
         membership.removed_through = Some(NodeId(5));
     });
-    timeout(FAREWELL * 2 / 3, &mut keeping).await.unwrap_err();
+    timeout(DISCONNECT_DELAY * 2 / 3, &mut keeping).await.unwrap_err();
     assert_eq!(addresses(), ["owner:1", "log:1", "log:1"]);
 
     // A later configuration doesn't prolong the farewell.
     driver.send_modify(|active_membership| active_membership.index = LogIndex(2));
-    timeout(FAREWELL * 2 / 3, &mut keeping).await.unwrap_err();
+    timeout(DISCONNECT_DELAY * 2 / 3, &mut keeping).await.unwrap_err();
     assert_eq!(addresses(), ["owner:1", "log:1"]);
 
     drop(driver);
-    timeout(FAREWELL, keeping).await.expect("it ends with the driver");
+    timeout(DISCONNECT_DELAY, keeping).await.expect("it ends with the driver");
 }

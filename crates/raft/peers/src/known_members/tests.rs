@@ -117,7 +117,7 @@ async fn a_node_without_members_admits_all_and_takes_no_peer_for_a_majority() {
 #[tokio::test(start_paused = true)]
 async fn a_node_learns_which_peer_takes_it_for_another() {
     let (known, _) = third(None);
-    let taken = || timeout(Duration::from_secs(1), known.taken_for_another());
+    let taken = || timeout(Duration::from_secs(1), known.refused_as_other_incarnation());
     known.refused_by(NodeId(1), IdentityRefusal::Removed);
     assert_eq!(taken().await.ok(), None);
     let (by, ()) = tokio::join!(taken(), async { known.refused_by(NodeId(2), IdentityRefusal::OtherIncarnation) });

@@ -76,7 +76,7 @@ impl SpaceGauge {
     }
 
     /// Layers shrink with the free space, so that those which wait for a slow table take only a small part of it.
-    pub(crate) fn is_layer_full(&self, layer: UnsavedSize) -> bool {
+    pub(crate) fn is_buffer_full(&self, layer: UnsavedSize) -> bool {
         self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
 

@@ -117,7 +117,8 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
             let database = blocks.database().unwrap();
             database.commit(b"position").and_then(|()| database.sync()).unwrap();
             assert_eq!(
-                blocks.0.tracker.read().list().rows.recent_rows() + blocks.0.tracker.read().list().rows.sealed_layers(),
+                blocks.0.tracker.read().list().rows.recent_rows()
+                    + blocks.0.tracker.read().list().rows.sealed_buffers(),
                 0
             );
             table.take_count()

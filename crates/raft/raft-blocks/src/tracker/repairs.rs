@@ -153,7 +153,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Records that the store is full, or can't read the fetched block. The block stays missing, but isn't lost.
     /// Returns the reads that wait for it.
-    pub(crate) fn fetched_in_vain(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<RepairWaiter>> {
+    pub(crate) fn fetched_but_not_stored(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<RepairWaiter>> {
         let is_full = error.kind() == io::ErrorKind::StorageFull;
         if is_full {
             self.has_refused_fetched = true;

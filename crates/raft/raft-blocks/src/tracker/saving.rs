@@ -50,24 +50,24 @@ impl<B: Backend> BlockTracker<B> {
     /// Seals the state if it takes much memory. Within a transaction, only a restore may do so: a start would repeat it.
     pub(crate) fn limit_rows(&mut self, is_restoring: bool) -> io::Result<()> {
         let rows = &self.list.rows;
-        if rows.is_layer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }
+        if rows.is_buffer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }
     }
 
     /// Flushes are frequent, because a large one would hold up the syncs of the log, and so cause elections.
     pub(crate) fn is_flush_due(&self) -> bool {
         let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
         let is_large = bytes >= UNFLUSHED_BYTES_MAX || blocks.max(repairs as usize) >= UNFLUSHED_BLOCKS_MAX;
-        self.is_durable && is_large || self.list.rows.sealed_layers() > 0
+        self.is_durable && is_large || self.list.rows.sealed_buffers() > 0
     }
 
     /// Whether the caller must flush before it continues, since no task will, or to limit the rows in memory.
     pub(crate) fn must_flush(&self) -> bool {
-        self.is_flush_due() && (self.schedule.is_none() || self.list.rows.sealed_layers() > SEALED_LAYERS_MAX)
+        self.is_flush_due() && (self.schedule.is_none() || self.list.rows.sealed_buffers() > SEALED_BUFFERS_MAX)
     }
 
     /// How long `commands` wait for a running flush.
     pub(crate) fn pause_for(&self, commands: usize) -> Duration {
-        backpressure(self.list.rows.sealed_layers(), commands)
+        backpressure(self.list.rows.sealed_buffers(), commands)
     }
 
     /// The pending blocks from before this mark should reach the store before the next flush, or the table has to take
@@ -108,7 +108,7 @@ impl<B: Backend> BlockTracker<B> {
 /// How long `commands` wait for a table that lags by `layers`. The pause grows until commands arrive no faster than the table
 /// takes them, so that none has to wait for a whole flush, and reads pass in between.
 pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
-    let steps = layers.saturating_sub(1).min(SEALED_LAYERS_MAX) as u32;
+    let steps = layers.saturating_sub(1).min(SEALED_BUFFERS_MAX) as u32;
     let each = if steps == 0 { Duration::ZERO } else { FIRST_PAUSE * 3_u32.pow(steps - 1) };
     each.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX))
 }
@@ -117,6 +117,6 @@ const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
 const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 
 /// With this many sealed layers, further commands wait for the table.
-const SEALED_LAYERS_MAX: usize = 5;
+const SEALED_BUFFERS_MAX: usize = 5;
 /// The initial backpressure delay for each command.
 const FIRST_PAUSE: Duration = Duration::from_micros(50);

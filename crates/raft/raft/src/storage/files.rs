@@ -100,7 +100,7 @@ pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
 pub(crate) const UNDONE: &str = blockraft_peers::lifted_fence_file::NAME;
 
 /// The high-water marks of the peers.
-pub(crate) const WITNESS: &str = "witness";
+pub(crate) const HIGH_WATER_FILE: &str = "witness";
 
 /// The file that records a peer's report that this member was rolled back or wiped. That peer may be down at the next
 /// start.

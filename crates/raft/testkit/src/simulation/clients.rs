@@ -24,7 +24,7 @@ pub(crate) async fn make_requests(run_state: Arc<RunState>, open: mpsc::Sender<(
                 if run_state.one_in(8) {
                     run_state.wait(0..10).await;
                 }
-                let _judged = match run_state.draw(0..50) {
+                let _checked = match run_state.draw(0..50) {
                     0 => maintain(&run_state, &node).await,
                     1..3 => write_many(&run_state, &node).await,
                     3..9 => write_with_id(&run_state, id, node).await,

@@ -27,7 +27,7 @@ impl<'a> Operator<'a> {
         let mut operator = Self { run_state, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
         run_state.members.lock().clone_from(&operator.voters);
         operator.voters.iter().for_each(|id| Process::spawn(run_state, *id));
-        operator.insist("bootstrapping the group", async |node| node.members().await.map(drop)).await?;
+        operator.retry_until_done("bootstrapping the group", async |node| node.members().await.map(drop)).await?;
         loop {
             run_state.outage().await;
             run_state.outage().await;
@@ -52,22 +52,27 @@ impl<'a> Operator<'a> {
         run_state.members.lock().insert(id);
         Process::spawn(run_state, id);
         if run_state.one_in(2) {
-            self.insist(&format!("adding learner {id}"), async |node| node.add_learner(id, placeholder(id)).await)
-                .await?;
+            self.retry_until_done(&format!("adding learner {id}"), async |node| {
+                node.add_learner(id, placeholder(id)).await
+            })
+            .await?;
             run_state.report().added_learners += 1;
             run_state.outage().await;
-            let members = self.insist("listing the members", async |node| node.members().await).await?;
+            let members = self.retry_until_done("listing the members", async |node| node.members().await).await?;
             if members.voters.contains_key(&id) || members.incarnation(id).is_none() {
                 return Err(Invariant::Runs.broken(format_args!("member {id} didn't remain a learner: {members:?}")));
             }
             if run_state.one_in(4) {
                 run_state.members.lock().remove(&id);
                 run_state.removed_learners.lock().insert(id);
-                return self.insist(&format!("removing learner {id}"), async |node| node.remove_member(id).await).await;
+                return self
+                    .retry_until_done(&format!("removing learner {id}"), async |node| node.remove_member(id).await)
+                    .await;
             }
             run_state.report().promoted_learners += 1;
         }
-        self.insist(&format!("adding member {id}"), async |node| node.add_member(id, placeholder(id)).await).await?;
+        self.retry_until_done(&format!("adding member {id}"), async |node| node.add_member(id, placeholder(id)).await)
+            .await?;
         run_state.report().added_members += 1;
         run_state.report().growths_from_one += u64::from(self.voters.len() == 1);
         self.voters.insert(id);
@@ -85,7 +90,7 @@ impl<'a> Operator<'a> {
             Process::spawn(run_state, id);
             self.add().await?;
         }
-        self.insist(&format!("removing member {id}"), async |node| node.remove_member(id).await).await?;
+        self.retry_until_done(&format!("removing member {id}"), async |node| node.remove_member(id).await).await?;
         run_state.report().removed_members += 1;
         self.voters.remove(&id);
         if run_state.one_in(2) {
@@ -98,13 +103,13 @@ impl<'a> Operator<'a> {
     async fn change_roles(&self) -> Result<(), Violation> {
         let run_state = self.run_state;
         let id = self.run_state.victim();
-        self.insist(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
+        self.retry_until_done(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
         run_state.report().demoted_members += 1;
         let others = &self.voters - &[id].into();
         self.expect_voters(&others).await?;
         if run_state.one_in(3) {
             let promote = async |node: SimulatedNode| node.add_member(id, placeholder(id)).await;
-            return self.insist(&format!("promoting member {id} again"), promote).await;
+            return self.retry_until_done(&format!("promoting member {id} again"), promote).await;
         }
         let chosen = others.iter().copied().filter(|_| run_state.one_in(2)).chain([id]).collect();
         self.set_voters(&others, &chosen).await?;
@@ -113,7 +118,8 @@ impl<'a> Operator<'a> {
     }
 
     async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Violation> {
-        self.insist(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await).await?;
+        self.retry_until_done(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await)
+            .await?;
         let mut report = self.run_state.report();
         report.demoted_members += old.difference(new).count() as u64;
         report.multi_voter_changes += u64::from(old.symmetric_difference(new).count() > 1);
@@ -123,7 +129,7 @@ impl<'a> Operator<'a> {
     /// Checks after a while that no late request has undone a change, and that no member was removed.
     async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Violation> {
         self.run_state.outage().await;
-        let members = self.insist("listing the members", async |node| node.members().await).await?;
+        let members = self.retry_until_done("listing the members", async |node| node.members().await).await?;
         if members.voters.keys().eq(voters) && members.learners.keys().eq(self.voters.difference(voters)) {
             return Ok(());
         }
@@ -131,7 +137,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Repeats a request after the errors that faults explain.
-    async fn insist<T>(
+    async fn retry_until_done<T>(
         &self,
         what: &str,
         request: impl AsyncFn(SimulatedNode) -> Result<T, Error>,

@@ -60,7 +60,7 @@ impl Process {
             run_state.checker.check(|| CheckedApp::new(*id, Arc::clone(&run_state.checker), Arc::clone(persisted)))?;
         let life = Arc::new(Arc::clone(run_state));
         let member = pin!(self.run(checked_app, Arc::downgrade(&life)));
-        let end = self.suffer(member, faults).await;
+        let end = self.run_until_fault(member, faults).await;
         drop(life);
         run_state.running.lock().remove(id);
         storage.cut_power_after(None);
@@ -73,7 +73,7 @@ impl Process {
     }
 
     /// Polls the member until a fault or a stop ends it.
-    async fn suffer(
+    async fn run_until_fault(
         &self,
         mut member: Pin<&mut impl Future<Output = Error>>,
         faults: &mut mpsc::Receiver<ProcessFault>,

@@ -57,7 +57,7 @@ fn exhaust<M, T, E: Debug>(
 
 proptest! {
     #[test]
-    fn no_graph_makes_a_read_panic(nodes in prop::collection::vec(node(), 1..12), ahead in 0..4_usize) {
+    fn no_dag_makes_a_read_panic(nodes in prop::collection::vec(node(), 1..12), ahead in 0..4_usize) {
         let mut store = Store::default();
         let mut cids: Vec<Cid> = vec![store.put_raw(b""), store.put_raw(b"a"), store.put_raw(b"abc")];
         for Node { message, links } in nodes {

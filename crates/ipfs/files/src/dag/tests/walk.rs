@@ -68,7 +68,7 @@ fn expected(store: &Store, cid: &Cid, repeats: DuplicatePolicy, visited: &mut Ve
 
 proptest! {
     #[test]
-    fn the_order_depends_on_the_graph_alone(
+    fn the_order_depends_on_the_dag_alone(
         graph in vec(vec(any::<prop::sample::Index>(), 0..5), 1..14),
         lost in any::<prop::sample::Index>(),
         schedule in vec(any::<usize>(), 1..20),

@@ -71,7 +71,7 @@ fn entries_are_applied_while_rows_are_looked_up() {
     let table: Arc<dyn Table> = Arc::new(SlowTable { table: MemoryTable::new(), wait: Arc::clone(&wait) });
     let catalog = Catalog::open(table, GroupId(0), genesis).unwrap();
     let rows = catalog.reader();
-    let (told, mut tellings) = AppliedFeed::<BlockPayload>::new();
+    let (told, mut machine_inputs) = AppliedFeed::<BlockPayload>::new();
     let told = Arc::new(told);
     let mut machine =
         CatalogMachine::new(catalog, Arc::new(InlinePending::new(1_000)), Arc::clone(&told), Arc::default());
@@ -92,9 +92,9 @@ fn entries_are_applied_while_rows_are_looked_up() {
         drop(look_up);
     });
 
-    let first = tellings.try_recv().unwrap();
+    let first = machine_inputs.try_recv().unwrap();
     assert!(matches!(&first, ExchangeInput::Applied { created, .. } if *created == [name]), "{first:?}");
-    let second = tellings.try_recv().unwrap();
+    let second = machine_inputs.try_recv().unwrap();
     assert!(
         matches!(&second, ExchangeInput::RowsChecked { absent, .. } if *absent == [name]),
         "as of the look: {second:?}"

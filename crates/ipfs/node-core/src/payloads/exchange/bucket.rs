@@ -60,6 +60,6 @@ impl<P: Payload> Exchange<P> {
         if self.repairs.is_open(payload.name()) {
             self.ledger.store(payload, PayloadWaiter::Fetch, WriteSpace::Common, &mut self.out);
         }
-        self.draw_consequences();
+        self.process_changes();
     }
 }

@@ -24,7 +24,7 @@ impl<P: Payload> Exchange<P> {
             && let Some(probe) = self.capacity_monitor.begin_probe(refused, &mut self.tickets, hash)
         {
             self.ledger.store(probe, PayloadWaiter::Probe, WriteSpace::Common, &mut self.out);
-            self.draw_consequences();
+            self.process_changes();
         }
     }
 

@@ -168,7 +168,7 @@ impl KeeperReplica for At {
         Duration::from_secs(self.1)
     }
 
-    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+    async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         work();
     }
 

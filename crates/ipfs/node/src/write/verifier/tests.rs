@@ -3,8 +3,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::{
-    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, ClaimedBlock, HashVerifier, ISOLATED_BYTES_MAX, ISOLATED_PAUSE,
-    Instant, VerifyQueue, is_quick,
+    APART_IN_HARDWARE_BYTES_MIN, ClaimedBlock, HashVerifier, ISOLATED_BYTES_MAX, ISOLATED_PAUSE, Instant,
+    OFFLOAD_BYTES_MIN, VerifyQueue, is_quick,
 };
 
 fn said(seed: u8, length: usize) -> ClaimedBlock {
@@ -45,10 +45,10 @@ async fn a_caller_that_timed_out_keeps_nobody_waiting() {
 
 #[test]
 fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
-    assert!(is_quick(&[said(1, APART_BYTES_MIN - 1)]));
+    assert!(is_quick(&[said(1, OFFLOAD_BYTES_MIN - 1)]));
     assert_eq!(is_quick(&[said(1, 256 << 10)]), HashCode::Sha2_256.is_in_hardware());
     assert!(!is_quick(&[said(1, 256 << 10), said(2, 256 << 10)]));
-    let bytes = Bytes::from(vec![0; APART_BYTES_MIN]);
+    let bytes = Bytes::from(vec![0; OFFLOAD_BYTES_MIN]);
     assert!(!is_quick(&[(Multihash::of(HashCode::Sha3_256, &bytes), bytes)]));
 }
 

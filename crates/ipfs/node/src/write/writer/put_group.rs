@@ -29,7 +29,7 @@ use crate::write::rounds::RoundGuard;
 /// The maximum number of concurrent operations of one call. Small and large puts count separately.
 ///
 /// An upload makes many calls at once, so with a higher limit it would leave no capacity for other writers.
-pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
+pub(crate) const CONCURRENCY_MAX: usize = 64;
 
 /// How long the blocks of a group wait for each other on their way to a quorum.
 const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
@@ -87,7 +87,7 @@ impl CommandWriter {
         }
         let put =
             |PutItem { index, request_id, block }| async move { (index, self.put(reader, request_id, block).await) };
-        stream::iter(items).map(put).buffered(SIDE_BY_SIDE_MAX).collect().await
+        stream::iter(items).map(put).buffered(CONCURRENCY_MAX).collect().await
     }
 
     /// Puts small blocks in consecutive groups, each of which fits the node's limits.
@@ -100,7 +100,7 @@ impl CommandWriter {
                 replies.extend(refused(items.as_slice(), &error));
                 break;
             }
-            let mut new: Vec<PutItem> = items.by_ref().take(fitting.clamp(1, SIDE_BY_SIDE_MAX)).collect();
+            let mut new: Vec<PutItem> = items.by_ref().take(fitting.clamp(1, CONCURRENCY_MAX)).collect();
             let mut seen = reader.sees_each(&names(&new)).into_iter();
             let present: Vec<PutItem> = new.extract_if(.., |_| seen.next() == Some(true)).collect();
             replies.extend(if present.is_empty() {
@@ -173,7 +173,7 @@ impl CommandWriter {
             return Vec::new();
         }
         // The round and the data plane's leases last until the puts are over.
-        let (_round, _hold, mut open) = self.spread_group(&mut machines).await;
+        let (_round, _hold, mut open) = self.replicate_group(&mut machines).await;
         if !machines.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             self.submit_group(&mut machines, &items).await;
         }
@@ -197,7 +197,7 @@ impl CommandWriter {
     }
 
     /// Starts all steps that replicate a block, and replaces those that finish soon with their next steps.
-    async fn spread_group(
+    async fn replicate_group(
         &self,
         machines: &mut [(WriteMachine, WriteStep)],
     ) -> (Option<Arc<RoundGuard>>, Option<PayloadHold<'_>>, Vec<OpenPut<'_>>) {
