@@ -16,7 +16,7 @@ use crate::workspace::Workspace;
 /// Wait for the end of a run, and remove its leftovers
 #[derive(Debug, Args)]
 pub struct Janitor {
-    /// The run's folder
+    /// The run's directory
     folder: PathBuf,
 }
 

@@ -18,7 +18,7 @@
 //!   undone-recoveries  the voters whose fences the operator has lifted, and whose reports are ignored
 //!   former-members.toml  the addresses of the members that a forced recovery of this node has removed
 //!   rehearsal       marks a copy that only reads the bucket, has no swarm and connects to no member
-//!   custom-parts    the stores that an embedding program has replaced, each with a folder such as log.custom/
+//!   custom-parts    the stores that an embedding program has replaced, each with a directory such as log.custom/
 //!   newcomer        the incarnation that a member drew on an empty volume, until the member votes
 //!   cluster-exists  only in the unfinished `node.new/`: unlisted members have dialled this one, so it never bootstraps
 //!   LOCK            held while a process serves the directory

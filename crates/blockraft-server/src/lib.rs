@@ -22,8 +22,8 @@
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let folder = tempfile::tempdir()?;
-//! # let dir = folder.path();
+//! # let directory = tempfile::tempdir()?;
+//! # let dir = directory.path();
 //! let block = Block::hash(HashCode::Sha2_256, "hello");
 //! let server = Server::builder(dir).create_if_missing().set("disk_reserve_bytes", 0).start().await?;
 //! server.node().put(block.clone()).await?;

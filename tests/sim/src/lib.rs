@@ -21,15 +21,15 @@
 //! The crate builds on `blockraft-node`. It pulls in neither RocksDB nor QUIC, and production never depends on it.
 //!
 //! ```text
-//!   run ─► world ─► nemesis    injects faults: partitions, power cuts, pauses, disks
+//!   simulation ───► nemesis    injects faults: partitions, power cuts, pauses, disks
 //!            │        └─► admin  changes the members, and knows how many disks may be lost
 //!            │ ├──► clients    send sequential requests; some write in a session, import, or pin step by step
 //!            │ ├──► operator   attaches, purges and detaches a bucket, in about one run in four
 //!            │ └──► member     a node with its disks, across restarts
 //!            │        └─► real  runs a `Node` on a checked log, block store and transport
-//!            └────► stage      time, network, and the checkers:
+//!            └────► env        time, network, and the checkers:
 //!                     shadow   the log of each member, in memory and durable
-//!                     testimony  what each node must remember of the others
+//!                     high_water_model  what each node must remember of the others
 //!                     fork     separate checkers for a node after a forced recovery
 //!                     oracle   the committed entries and what follows from them
 //!                     pins     the steps of gradual pins; pin_audit checks their invariants in a node's catalog

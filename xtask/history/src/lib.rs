@@ -7,7 +7,7 @@
 //!   workload ┐                                   ┌ never_deleted
 //!   store    ├─▶ client  ─▶ cluster              ├ linearizable ◀─ register
 //!   verify   ┘      │                            ├ positions
-//!                   └──────▶ history ─▶ judge ───┴ confirmed
+//!                   └──────▶ history ─▶ checker ─┴ confirmed
 //! ```
 //!
 //! # Example

@@ -9,10 +9,10 @@ use blockraft_files::dag::dag_cbor;
 use blockraft_files::dag::value::Value;
 use blockraft_history::material;
 
-/// The leaves of a graph.
+/// The leaves of a DAG.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Leaves {
-    /// Seed of the leaves: equal seeds make equal graphs
+    /// Seed of the leaves: equal seeds make equal DAGs
     #[arg(long)]
     pub seed: u64,
     /// The number of leaves

@@ -20,7 +20,7 @@ use blockraft_load::target::Target;
 use blockraft_load::{car, damage, dataset, measure, uploads};
 use clap::{Args, Parser, Subcommand};
 
-/// Drive a blockraft cluster, record its answers, and judge them.
+/// Drive a blockraft cluster, record its responses, and check them.
 #[derive(Debug, Parser)]
 #[command(name = "blockraft-load", version, max_term_width = 100)]
 pub(crate) struct Cli {
@@ -68,7 +68,7 @@ enum Command {
         #[command(flatten)]
         leaves: Leaves,
     },
-    /// Write a CAR file with a folder of small files, and print the CID of the root
+    /// Write a CAR file with a directory of small files, and print the CID of the root
     Dataset {
         file: PathBuf,
         #[command(flatten)]
@@ -108,7 +108,7 @@ enum Command {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 struct TargetArguments {
-    /// The folder that `blockraft init` made
+    /// The directory that `blockraft init` made
     #[arg(long, value_name = "DIR")]
     cluster: Option<PathBuf>,
     /// The client addresses of an etcd cluster instead, separated by commas
@@ -139,7 +139,7 @@ struct LoadArguments {
 
 #[derive(Debug, Args)]
 struct LineArguments {
-    /// Delay of a datagram and its answer together, in milliseconds
+    /// Delay of a datagram and its response together, in milliseconds
     #[arg(long, default_value_t = 0)]
     round_trip_ms: u64,
     /// Variation of the delay in each direction, in milliseconds

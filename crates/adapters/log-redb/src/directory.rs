@@ -1,7 +1,7 @@
 //! The files in the log's directory.
 //!
 //! ```text
-//! FORMAT      engine and version: see `blockraft-log-directory`
+//! FORMAT      engine and version: see `blockraft_log::directory`
 //! watermark   the number of acknowledged transactions
 //! log.redb    the database
 //! ```

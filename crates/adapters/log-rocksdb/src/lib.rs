@@ -15,11 +15,11 @@
 //! use blockraft_log_rocksdb::{OpenError, RocksLog};
 //! use blockraft_types::{ChainDigest, GroupId, Position};
 //!
-//! let folder = tempfile::tempdir()?;
-//! RocksLog::format(folder.path())?;
-//! let mut log = RocksLog::open(folder.path())?;
+//! let directory = tempfile::tempdir()?;
+//! RocksLog::format(directory.path())?;
+//! let mut log = RocksLog::open(directory.path())?;
 //! log.create_group(GroupId(0), Anchor { position: Position::ZERO, chain: ChainDigest::from_bytes([7; 16]) })?;
-//! assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::Locked { .. })));
+//! assert!(matches!(RocksLog::open(directory.path()), Err(OpenError::Locked { .. })));
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! ```
 //!

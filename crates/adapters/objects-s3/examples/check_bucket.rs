@@ -38,7 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         all_fail(&*target.open(&S3Settings::from_variables(variable))?, ErrorKind::Refused, wrong).await?;
     }
     let missing: Target = format!("s3://blockraft-missing-{}/p", std::process::id()).parse()?;
-    // SeaweedFS answers a put into a missing bucket with "access denied".
+    // SeaweedFS responds to a put into a missing bucket with "access denied".
     all_fail(&*missing.open(&settings)?, ErrorKind::Refused, "check the bucket's name").await?;
 
     // A bound socket that doesn't listen refuses connections, and keeps others from the port.

@@ -18,8 +18,8 @@
 //! use blockraft_table::{Change, Table, WriteBatch};
 //! use blockraft_table_rocksdb::{IfMissing, Options, RocksTable};
 //!
-//! let folder = tempfile::tempdir()?;
-//! let table = RocksTable::open(folder.path(), &Options::default(), IfMissing::Made)?;
+//! let directory = tempfile::tempdir()?;
+//! let table = RocksTable::open(directory.path(), &Options::default(), IfMissing::Made)?;
 //! table.write(WriteBatch { changes: vec![Change::Set { key: b"a key".to_vec(), value: vec![7] }] })?;
 //! assert_eq!(table.get(b"a key")?, Some(vec![7]));
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -3,8 +3,8 @@
 //! ```text
 //! node/                          the data directory; `node-1/` after a restore
 //! plan.toml                      the member's name and the list of members, as of the last start
-//! client/                        the folder of the client `admin`, which follows the membership
-//! ca.pem ca.key cluster.toml     the authority, as in the folder that `init` makes
+//! client/                        the directory of the client `admin`, which follows the membership
+//! ca.pem ca.key cluster.toml     the authority, as in the directory that `init` makes
 //! ```
 
 use core::time::Duration;

@@ -117,7 +117,7 @@ impl ThroughputMeter {
 }
 
 pub(crate) const fn permits(length: usize) -> u32 {
-    length as u32 // at most the room
+    length as u32 // at most the budget
 }
 
 const PARTS_BUDGET_BYTES: usize = 32 << 20;

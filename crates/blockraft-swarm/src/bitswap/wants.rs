@@ -138,7 +138,7 @@ impl OutgoingWants {
             unsent.extend(state.waiters.values().filter_map(|waiters| Some(waiters.first()?.cid.clone())));
         }
         let first = state.sent;
-        state.sent = first.wrapping_add(unsent.len() as u32); // the places for wants bound the length
+        state.sent = first.wrapping_add(unsent.len() as u32); // the limits on concurrent wants keep the length small
         let entry = |(number, cid): (u32, Cid)| {
             let priority = i32::MAX - (first.wrapping_add(number) % (1 << 30)).cast_signed();
             let waiters = cid.multihash().and_then(|name| state.waiters.get(name));

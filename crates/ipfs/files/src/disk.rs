@@ -12,8 +12,8 @@
 //!     K: PinTarget<Error: Error + 'static>,
 //! {
 //!     let add = async {
-//!         let folder = add_path(access, Path::new("photos"), TreeOptions::default(), &|_| {}).await?;
-//!         Ok::<_, Box<dyn Error>>((folder.cid.clone(), vec![folder.cid]))
+//!         let directory = add_path(access, Path::new("photos"), TreeOptions::default(), &|_| {}).await?;
+//!         Ok::<_, Box<dyn Error>>((directory.cid.clone(), vec![directory.cid]))
 //!     };
 //!     let root = keep(pins, pin, add).await?;
 //!     restore(access, root, Path::new("copy"), Existing::Kept, &|_| {}).await?;

@@ -61,7 +61,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let again = nodes[1].put(poem.clone()).await?;
     println!("node 2 put it again: {:?}", again.outcome);
 
-    // A reader that passes on the position of its last answer never goes back in time, whichever node answers.
+    // A reader that passes on the position of its last response never sees an older state, whichever node responds.
     let consistency = Consistency::Confirmed { at_least: written.position };
     let read = nodes[2].get(*poem.multihash(), consistency).await?;
     println!("node 3 got {:?}", read.value.as_ref().map(|block| String::from_utf8_lossy(block.bytes())));

@@ -7,14 +7,14 @@
 //! # Structure
 //!
 //! ```text
-//!             your program, blockraft-service, blockraft (the binary)
+//!             your program, blockraft-server, blockraft-cli
 //!                                   │ Node: put get has stat delete list pin_set
 //!   ┌───────────────────────────────▼──────────────────────────────────┐
 //!   │ writer ─► commands in batches ─► here if this node leads, else    │
 //!   │           forwarded once, naming the leader's term                │
 //!   │ reader ─► read index (one round for all that wait) ─► catalog ─►  │
 //!   │           block store, repaired from a peer where damaged         │
-//!   │ gate   ─► the data plane (`blockraft-exchange`) in the loop       │
+//!   │ gate   ─► the data plane (`payloads`) in the loop                 │
 //!   │ plane  ─► performs what the data plane wants: store, push, fetch  │
 //!   │ inbox  ─► sorts what arrives, verifies payloads                   │
 //!   └──┬───────────────┬────────────────┬───────────────┬──────────────┘

@@ -25,7 +25,7 @@
 //!             receipts |    | batches        entries |    | applied index
 //!                      |    v                        v    |
 //!        threads "log", "log-read"             thread "apply": StateMachine
-//!        (one pair for all groups)             (answers the callers of propose)
+//!        (one pair for all groups)             (responds to the callers of propose)
 //! ```
 //!
 //! Each group has the threads `raft` and `apply`, each node the threads `log` and `log-read`. No other threads exist.

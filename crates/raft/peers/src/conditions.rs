@@ -1,7 +1,7 @@
 //! Tells the leader whether this member keeps up, so that an unfit leader hands over to a fit voter.
 //!
 //! ```text
-//! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | priority: i32, if flagged | room for later fields
+//! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | priority: i32, if flagged | space for later fields
 //! ```
 //!
 //! Numbers are little-endian. A report begins like a [part](crate::parts). Readers ignore unknown flags and fields.

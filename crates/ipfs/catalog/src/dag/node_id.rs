@@ -23,9 +23,9 @@ impl DagNodeId {
     /// use blockraft_catalog::DagNodeId;
     ///
     /// let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
-    /// let vertex = DagNodeId { multihash, codec: Codec::DAG_PB };
-    /// assert_eq!(DagNodeId::of(&Cid::v0(multihash)?), Some(vertex), "both spellings are one vertex");
-    /// assert_eq!(DagNodeId::of(&Cid::v1(Codec::DAG_PB, multihash)), Some(vertex));
+    /// let node = DagNodeId { multihash, codec: Codec::DAG_PB };
+    /// assert_eq!(DagNodeId::of(&Cid::v0(multihash)?), Some(node), "both CID versions are one node");
+    /// assert_eq!(DagNodeId::of(&Cid::v1(Codec::DAG_PB, multihash)), Some(node));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[must_use]

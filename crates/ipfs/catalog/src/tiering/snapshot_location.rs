@@ -1,7 +1,7 @@
 //! A block's location as encoded in a snapshot, in front of the block's `BlockRefs`.
 //!
 //! ```text
-//!  3 to 5 u8 | place, in postcard | the bond, if any
+//!  3 to 5 u8 | location, in postcard | the block refs, if any
 //! ```
 //!
 //! Encoded `BlockRefs` begin with 1 or 2, so the first byte shows whether a row has a location.

@@ -79,9 +79,9 @@ pub enum EncodeBlockError {
 /// use blockraft_blocks::Codec;
 /// use blockraft_files::dag::{codec, dag_json};
 ///
-/// let folder = codec::decode(Codec::DAG_PB, b"\x0a\x02\x08\x01")?;
-/// assert_eq!(dag_json::encode(&folder)?, br#"{"Data":{"/":{"bytes":"CAE"}},"Links":[]}"#);
-/// assert_eq!(codec::encode(Codec::DAG_PB, &folder)?, b"\x0a\x02\x08\x01");
+/// let directory = codec::decode(Codec::DAG_PB, b"\x0a\x02\x08\x01")?;
+/// assert_eq!(dag_json::encode(&directory)?, br#"{"Data":{"/":{"bytes":"CAE"}},"Links":[]}"#);
+/// assert_eq!(codec::encode(Codec::DAG_PB, &directory)?, b"\x0a\x02\x08\x01");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///

@@ -35,9 +35,9 @@ use crate::read::read_error::ReadError;
 /// use blockraft_node::Node;
 ///
 /// async fn make_folder(node: &Node, blocks: &dyn BlockAccess) -> Result<(), Box<dyn std::error::Error>> {
-///     let folders = node.open_mfs().await?;
-///     folders.change(blocks, &Change::MakeDirectory { path: "/photos".parse()?, parents: false, cid_format: None }).await?;
-///     folders.close().await;
+///     let mfs = node.open_mfs().await?;
+///     mfs.change(blocks, &Change::MakeDirectory { path: "/photos".parse()?, parents: false, cid_format: None }).await?;
+///     mfs.close().await;
 ///     Ok(())
 /// }
 /// ```

@@ -27,7 +27,7 @@ use crate::write::session_register::SessionRegister;
 /// use blockraft_blocks::Multihash;
 /// use blockraft_node::{Node, Outcome, Session, WriteError};
 ///
-/// /// Whether it was this call that deleted the block: true for one of all callers, also if an answer is lost.
+/// /// Whether it was this call that deleted the block: true for one of all callers, also if a response is lost.
 /// async fn take(node: &Node, block: Multihash) -> Result<bool, WriteError> {
 ///     let session = Session::open(node).await?;
 ///     Ok(session.delete(block).await?.outcome == Outcome::Deleted)

@@ -25,7 +25,7 @@ use crate::dag::unixfs_options::UnixFsOptions;
 /// assert_eq!(empty.cid.to_string(), "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
 ///
 /// let mut parent = DirectoryBuilder::new(Profile::default());
-/// parent.add(empty.into_entry("a folder"))?;
+/// parent.add(empty.into_entry("a directory"))?;
 /// assert_eq!(parent.finish()?.blocks.len(), 1);
 /// # Ok(())
 /// # }

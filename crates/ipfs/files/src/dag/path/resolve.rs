@@ -23,10 +23,10 @@ use crate::dag::step::Step;
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let empty = DirectoryBuilder::new(Profile::default()).finish()?;
 /// let mut parent = DirectoryBuilder::new(Profile::default());
-/// parent.add(empty.clone().into_entry("a folder"))?;
+/// parent.add(empty.clone().into_entry("a directory"))?;
 /// let parent = parent.finish()?;
 ///
-/// let path: ContentPath = format!("/ipfs/{}/a folder", parent.cid).parse()?;
+/// let path: ContentPath = format!("/ipfs/{}/a directory", parent.cid).parse()?;
 /// let mut resolver = PathResolver::new(path);
 /// assert_eq!(resolver.step()?, Step::Need(vec![parent.cid]));
 /// resolver.give(&parent.blocks[0].block);

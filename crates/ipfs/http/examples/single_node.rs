@@ -1,4 +1,4 @@
-//! A lone node in memory with the RPC, for trying clients: `cargo run -p blockraft-http --example lone_node`.
+//! A single node in memory with the RPC, for trying clients: `cargo run -p blockraft-http --example single_node`.
 //!
 //! The first argument is the release that the node reports, and the second the address.
 
