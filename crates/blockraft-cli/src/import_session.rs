@@ -104,7 +104,7 @@ impl ImportSession {
         }
         drop(pins);
         if expires.is_some_and(|deadline| deadline.left().is_zero()) {
-            output.complain("the time of --expires passed during the upload; repeat the command with a later time");
+            output.complain("the --expires time passed during the upload; repeat the command with a later time");
             exit = exit.max(Exit::Failed);
         }
         if let Some(name) = &self.reference {
@@ -131,8 +131,11 @@ async fn publish(
             Err(failure) => failure,
         },
         _ => {
-            let reason =
-                if pinned == Exit::Done { "it requires a single complete root" } else { "its root isn't pinned" };
+            let reason = if pinned == Exit::Done {
+                "the import must have a single complete root"
+            } else {
+                "the new root isn't pinned"
+            };
             let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
             CommandError::new(Exit::Failed, message)
         }

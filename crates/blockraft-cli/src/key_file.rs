@@ -23,7 +23,7 @@ pub(crate) fn read(path: &Path) -> Result<PrivateKey, CommandError> {
     };
     read.map_err(|error| CommandError::failed(format_args!("reading {}", path.display()), &error))?;
     PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| {
-        CommandError::new(Exit::Failed, format!("{} holds no private key", path.display()))
+        CommandError::new(Exit::Failed, format!("{} contains no private key", path.display()))
             .hint("use the file of `blockraft key export` or `ipfs key export`, or PEM")
     })
 }
@@ -38,7 +38,7 @@ pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), CommandError> {
 pub(crate) fn check_stdout(format: OutputFormat) -> Result<(), CommandError> {
     let reason = match format {
         OutputFormat::Json => "a private key can't be printed as JSON",
-        OutputFormat::Text if io::stdout().is_terminal() => "a private key isn't written to a terminal",
+        OutputFormat::Text if io::stdout().is_terminal() => "refusing to write a private key to a terminal",
         OutputFormat::Text => return Ok(()),
     };
     Err(CommandError::usage(reason).hint("name a new file with --output FILE"))

@@ -141,7 +141,7 @@ async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOut
     let known =
         list.keys.iter().find(|known| known.id == key.id && known.name.as_ref().is_some_and(|name| name != SELF_KEY));
     if known.is_none() && list.keys.iter().any(|other| other.name.as_deref() == Some(name)) {
-        return Err(format!("the cluster has another key of this name: {advice}"));
+        return Err(format!("the cluster already has a different key with this name: {advice}"));
     }
     if known.is_some_and(|known| known.lacking.is_empty()) {
         return all_reached(list.unasked.values()).map(|()| PRESENT);

@@ -49,7 +49,8 @@ impl HttpPorts {
 /// One port for each node, beginning with the value of `flag`.
 pub(crate) fn successive(flag: &str, first: u16, nodes: usize) -> Result<RangeInclusive<u16>, CommandError> {
     let last = u16::try_from((usize::from(first) + nodes).saturating_sub(1));
-    last.map(|last| first..=last).map_err(|_| CommandError::usage(format!("{flag} leaves no ports for all members")))
+    last.map(|last| first..=last)
+        .map_err(|_| CommandError::usage(format!("{flag} is too high to give each member a port")))
 }
 
 fn settings(api: u16, gateway: u16) -> String {

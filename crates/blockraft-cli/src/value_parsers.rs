@@ -26,7 +26,7 @@ pub(crate) fn target(text: &str) -> Result<Target, String> {
     let target = cleaned.to_string_lossy().parse::<Target>().map_err(|error| error.to_string())?;
     // Only the server knows whether a prefix exists as it was typed.
     if target.is_bucket() && line.parse::<Target>().is_ok_and(|typed| typed != target) {
-        return Err("the prefix ends with a space: remove it, or put a slash behind it if it is meant".to_owned());
+        return Err("the prefix ends with a space: remove it, or add a slash after it if it is intended".to_owned());
     }
     Ok(target)
 }

@@ -24,7 +24,7 @@ pub enum BucketError {
     #[error(transparent)]
     Unavailable(Unavailable),
     /// The request may have taken effect.
-    #[error("the outcome is unknown: node {node} took the request, but {cause}")]
+    #[error("the outcome is unknown: node {node} received the request, but {cause}")]
     Unknown {
         /// The member that got the request.
         node: NodeId,

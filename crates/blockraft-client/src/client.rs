@@ -34,7 +34,7 @@ pub struct Client {
 #[non_exhaustive]
 pub enum ConnectError {
     /// The configuration names no member.
-    #[error("the configuration names no member")]
+    #[error("the client configuration lists no members")]
     NoMembers,
     /// The preferred member isn't in the configuration.
     #[error("the preferred node {node} is not in the client configuration")]
@@ -46,7 +46,7 @@ pub enum ConnectError {
     #[error("invalid client credentials")]
     Credentials(#[source] CredentialsError),
     /// The certificate is for another cluster, or not for a client.
-    #[error("the certificate names {found}, not a client of cluster {cluster}")]
+    #[error("the certificate belongs to {found}, not to a client of cluster {cluster}")]
     WrongSubject {
         /// The configured cluster.
         cluster: ClusterId,

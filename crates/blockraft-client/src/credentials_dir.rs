@@ -73,7 +73,7 @@ pub enum LoadError {
         source: ParseAddressError,
     },
     /// The file names no member, node 0, or a node twice.
-    #[error("{} must name at least one member, each once, and none of them 0", path.display())]
+    #[error("{} must list at least one member, without duplicates or node id 0", path.display())]
     Members {
         /// The file.
         path: PathBuf,

@@ -20,13 +20,13 @@ use crate::unavailable::MemberFailureKind;
 #[non_exhaustive]
 pub enum InspectError {
     /// The client doesn't know the node.
-    #[error("the client knows no such member")]
+    #[error("the node is not in the client's member list")]
     UnknownNode,
     /// The node's release doesn't know the request.
     #[error("the node {UPGRADE_NODE}")]
     OldRelease,
     /// Only the administrator may make this request.
-    #[error("only the client `admin` may ask this")]
+    #[error("only the client `admin` may send this request")]
     Forbidden,
     /// The node gave no usable response. The request is safe to repeat.
     #[error(transparent)]

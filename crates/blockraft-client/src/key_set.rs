@@ -466,7 +466,7 @@ const fn has_no_swarm(error: &SwarmError) -> bool {
 
 /// Returns `name`, or an error if it is `self`, the name of each member's own key.
 fn shared(name: &str) -> Result<&str, SwarmError> {
-    let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and stays with that member");
+    let reason = || format!("the key {SELF_KEY:?} is a member's peer id, and can't leave that member");
     if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
 }
 

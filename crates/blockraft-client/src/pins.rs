@@ -41,7 +41,7 @@ pub enum DagError {
         node: NodeId,
     },
     /// Blocks of the DAG are absent, so no block was pinned.
-    #[error("{} blocks below {root} are absent, {} among them: put them first", missing.len(), first(missing))]
+    #[error("{} blocks below {root} are absent, including {}: put them first", missing.len(), first(missing))]
     Incomplete {
         /// The root.
         root: Cid,
@@ -59,10 +59,10 @@ pub enum DagError {
     #[error("blocks are being imported or pinned: garbage collection can run once that has finished")]
     HeldByImport,
     /// Too many imports are open.
-    #[error("too many imports are open; some will end or expire")]
+    #[error("too many imports are open; retry when some have finished or expired")]
     TooManyImports,
     /// The import has expired. Blocks that it found may have been collected since: put them again.
-    #[error("the import has expired: blocks that it found may be gone")]
+    #[error("the import has expired: blocks that it relied on may have been garbage collected")]
     ImportExpired,
     /// The reference is not as expected, and was not changed. Read the reference again.
     #[error("the reference was changed meanwhile")]

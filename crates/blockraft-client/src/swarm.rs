@@ -35,7 +35,7 @@ pub enum SwarmError {
         failure: MemberFailureKind,
     },
     /// Each member is down, or lacks a setting.
-    #[error("no member can do this ({})", reasons.join("; "))]
+    #[error("no member can serve the request ({})", reasons.join("; "))]
     NoMember {
         /// The reason for each member.
         reasons: Vec<String>,
@@ -57,7 +57,7 @@ pub enum SwarmError {
         reason: String,
     },
     /// The fetch has ended without all blocks.
-    #[error("the fetch ended without all blocks: {reason}")]
+    #[error("the fetch stopped before all blocks arrived: {reason}")]
     Unfetched {
         /// The reason, including the peers that were asked.
         reason: String,

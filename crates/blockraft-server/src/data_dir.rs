@@ -490,14 +490,16 @@ fn read_identity(path: &Path) -> Result<NodeFile, DataDirError> {
     let contradiction = |what| Err(DataDirError::Contradiction { path: file.clone(), what });
     match identity.itself() {
         _ if identity.format != FORMAT => contradiction("unknown format"),
-        _ if identity.members.iter().any(|member| member.node == NodeId(0)) => contradiction("no member has the id 0"),
-        _ if identity.genesis().voters.len() != identity.members.len() => contradiction("a member is named twice"),
-        None => contradiction("the node isn't among the members"),
+        _ if identity.members.iter().any(|member| member.node == NodeId(0)) => {
+            contradiction("0 is not a valid member id")
+        }
+        _ if identity.genesis().voters.len() != identity.members.len() => contradiction("a member is listed twice"),
+        None => contradiction("the node is missing from its own member list"),
         Some(_) if identity.joined.is_some() && identity.genesis().incarnation(identity.node).is_some() => {
             contradiction("a node that joined isn't among the cluster's initial members")
         }
         Some(itself) if itself.incarnation != identity.incarnation => {
-            contradiction("the member list has another incarnation of this node")
+            contradiction("the member list has a different incarnation of this node")
         }
         Some(_) => Ok(identity),
     }

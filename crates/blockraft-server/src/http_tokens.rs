@@ -41,7 +41,7 @@ pub enum HttpTokenError {
     #[error("there is a token called {0} already")]
     Exists(TokenName),
     /// The reference with this name isn't a token that this release can read.
-    #[error("{}: made by a later release, and can't be read", blockraft_input::escape::escaped(.0))]
+    #[error("{}: the token was created by a newer release, and can't be read", blockraft_input::escape::escaped(.0))]
     Foreign(String),
     /// A request failed.
     #[error(transparent)]

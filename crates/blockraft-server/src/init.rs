@@ -76,13 +76,13 @@ pub enum InitError {
         address: PeerAddress,
     },
     /// Members must know each other's port in advance.
-    #[error("{address} names no port")]
+    #[error("{address} doesn't specify a port")]
     NoPort {
         /// The address.
         address: SocketAddr,
     },
     /// An address must lead to the same member from every machine.
-    #[error("{address} isn't the address of one host")]
+    #[error("{address} isn't the address of a single host")]
     NotOneHost {
         /// The address.
         address: SocketAddr,

@@ -30,7 +30,7 @@ pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
         clean.strip_prefix("~").ok().zip(env::home_dir()).map_or(clean.to_owned(), |(rest, home)| home.join(rest));
     if meant != path && exists(&meant) && meant.canonicalize().ok() != path.canonicalize().ok() {
         return Err(format!(
-            "both {path:?} and {meant:?} exist: name the second exactly, or rename the first and name that"
+            "both {path:?} and {meant:?} exist: specify the second exactly, or rename the first and use its new name"
         ));
     }
     Ok(path.to_owned())

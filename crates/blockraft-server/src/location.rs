@@ -30,7 +30,7 @@ pub(crate) fn find(directory: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
         is_present(&found.join("node.toml")).with_context(|| format!("reading {}", found.display()))?;
     }
     if found.as_ref() == Some(&single_node) && !is_single_node(&single_node) {
-        bail!("{} holds several members; name one with --data", directory.display());
+        bail!("{} contains several data directories; choose one with --data", directory.display());
     }
     Ok(found)
 }

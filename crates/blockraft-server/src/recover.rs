@@ -83,7 +83,7 @@ pub fn survey(path: &Path) -> Result<DataDirSurvey, anyhow::Error> {
     let Ok(Some((stopped, log))) = before_rebuild(&directory, &genesis) else {
         return survey_present(&directory, &genesis);
     };
-    let log = log.load(GROUP)?.context("the kept log is empty")?;
+    let log = log.load(GROUP)?.context("the log saved before the rebuild is empty")?;
     Ok(DataDirSurvey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 

@@ -54,7 +54,7 @@ pub enum RenewalError {
         ago: Duration,
     },
     /// The token is for another cluster, node or incarnation, is damaged, or its certificate isn't valid now.
-    #[error("this node can't use the token")]
+    #[error("this node can't use the renewal token")]
     Unfit(#[from] CredentialsError),
     /// The token was made before a change of the authority that the node knows already.
     #[error("the token is older than the last CA rotation; make a new one")]

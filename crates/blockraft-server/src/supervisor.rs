@@ -223,7 +223,7 @@ impl Supervisor {
             spawn_blocking(move || drop((blocks, table, directory))).await
         });
         if timeout(CLOSE_TIMEOUT, closing).await.is_err() {
-            warn!(advice = "a clone of the node is still in use, or a disk hangs", "stores_still_open");
+            warn!(advice = "a clone of the node handle is still in use, or a disk hangs", "stores_still_open");
         }
     }
 }
@@ -274,7 +274,7 @@ async fn follow_members(node: &Node, ourselves: NodeId, policy: &KnownMembers) -
 fn report(reason: StopReason) -> Result<(), ServerError> {
     match reason {
         StopReason::Shutdown => Ok(()),
-        reason => Err(ErrorKind::Failed.because(anyhow::Error::new(reason).context("the node stopped on its own"))),
+        reason => Err(ErrorKind::Failed.because(anyhow::Error::new(reason).context("the node stopped unexpectedly"))),
     }
 }
 

@@ -113,7 +113,7 @@ impl JoinToken {
     /// See [`JoinError`].
     pub fn read(path: &Path) -> Result<Self, JoinError> {
         // The parser's own error may quote the key.
-        let advice = || serde::de::Error::custom("copy the whole file of `blockraft members invite` again");
+        let advice = || serde::de::Error::custom("copy the whole token file from `blockraft members invite` again");
         let token: Self = toml::from_str(&read_secret(path)?).map_err(|_| JoinError::Malformed(Box::new(advice())))?;
         if token.format > FORMAT {
             return Err(JoinError::Newer { found: token.format });

@@ -194,7 +194,7 @@ impl Announcer {
             let dir = self.share.config.folder.clone();
             let problem = spawn_blocking(move || {
                 let error = receipts.append(&announced).and(position.write(&dir.join(FILE))).err()?;
-                Some(format!("a restart repeats announcements, unless {} can be written: {error}", dir.display()))
+                Some(format!("can't write {}, so a restart will repeat the DHT announcements: {error}", dir.display()))
             });
             self.counters.note("the position", problem.await.unwrap_or_default());
         }

@@ -117,7 +117,7 @@ fn dialable(text: &str, filter: &DialFilter) -> Result<PeerAddress, String> {
 
 fn each<T>(setting: &str, texts: &[String], parse: impl Fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
     if texts.len() > ITEMS_MAX {
-        return Err(format!("{setting} has at most {ITEMS_MAX} items"));
+        return Err(format!("{setting} may have at most {ITEMS_MAX} items"));
     }
     texts.iter().map(|text| parse(text).map_err(|error| format!("{setting}: {error}"))).collect()
 }
@@ -149,8 +149,9 @@ fn protocol(text: &str) -> Result<StreamProtocol, String> {
         "lan" => "/ipfs/lan/kad/1.0.0",
         id => id,
     };
-    StreamProtocol::try_from_owned(id.to_owned())
-        .map_err(|_| format!("swarm_dht is \"public\", \"lan\" or a protocol such as \"/my/kad/1.0.0\", not {text:?}"))
+    StreamProtocol::try_from_owned(id.to_owned()).map_err(|_| {
+        format!("swarm_dht must be \"public\", \"lan\" or a protocol such as \"/my/kad/1.0.0\", not {text:?}")
+    })
 }
 
 /// The URL of a server, which may be written with its `route`.

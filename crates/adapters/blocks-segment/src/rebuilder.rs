@@ -133,9 +133,9 @@ impl CurrentReader {
     pub(crate) fn with<T>(&self, read: impl FnOnce(&SegmentReader) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let reader = self.0.read();
         read(
-            reader
-                .as_deref()
-                .ok_or_else(|| index_failed(io::Error::other("the index is damaged, and not rebuilt yet")))?,
+            reader.as_deref().ok_or_else(|| {
+                index_failed(io::Error::other("the block index is damaged and has not been rebuilt yet"))
+            })?,
         )
     }
 }

@@ -58,7 +58,7 @@ use crate::space::SpaceAccounting;
 #[non_exhaustive]
 pub enum OpenError {
     /// The directory has no segment, but the caller asked for an existing store.
-    #[error("{path} holds no segments: refusing to create an empty store, because data may have been lost")]
+    #[error("{path} has no segment files: refusing to create an empty store, because data may have been lost")]
     Missing {
         /// The directory.
         path: String,

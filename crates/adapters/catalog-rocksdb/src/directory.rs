@@ -34,7 +34,7 @@ pub enum CreateError {
         path: PathBuf,
     },
     /// RocksDB failed.
-    #[error("creating a catalog table at {path}")]
+    #[error("can't create a catalog table at {path}")]
     Failed {
         /// The directory.
         path: PathBuf,
@@ -55,7 +55,7 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// The directory could not be examined.
-    #[error("looking for a catalog table at {path}")]
+    #[error("can't check for a catalog table at {path}")]
     Unreachable {
         /// The directory.
         path: PathBuf,
@@ -101,7 +101,7 @@ pub enum OpenError {
         source: rocksdb::Error,
     },
     /// RocksDB failed in another way.
-    #[error("opening the catalog table at {path}")]
+    #[error("can't open the catalog table at {path}")]
     Failed {
         /// The directory.
         path: PathBuf,

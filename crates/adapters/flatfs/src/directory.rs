@@ -91,7 +91,10 @@ impl Directory {
         }
         let length = metadata.len();
         if length > BLOCK_BYTES_MAX {
-            return Err(io::Error::new(ErrorKind::InvalidData, format!("{length} bytes exceed the block limit")));
+            return Err(io::Error::new(
+                ErrorKind::InvalidData,
+                format!("a block of {length} bytes exceeds the block size limit"),
+            ));
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
         if is_suspect && self.page_cache.evict_once(paths, &file) {

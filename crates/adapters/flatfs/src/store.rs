@@ -143,7 +143,10 @@ impl Flatfs {
         let directory = &self.shared.directory;
         let length = bytes.len() as u64;
         if length > BLOCK_BYTES_MAX {
-            return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes exceed the block limit")));
+            return Err(io::Error::new(
+                ErrorKind::InvalidInput,
+                format!("a block of {length} bytes exceeds the block size limit"),
+            ));
         }
         let mut durability = SyncMode::AtFlush;
         if directory.length(paths)? != Some(length) {

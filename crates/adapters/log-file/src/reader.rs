@@ -141,7 +141,7 @@ impl EntryRun {
 }
 
 pub(crate) const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
-    ReadError::Damaged { group, index, what: "it is missing from its segment, or doesn't match its digests" }
+    ReadError::Damaged { group, index, what: "the entry is missing from its segment file, or fails its digest check" }
 }
 
 /// Enough to skip the header and table of a small frame.

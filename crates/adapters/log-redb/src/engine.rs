@@ -71,7 +71,8 @@ impl Engine {
         let mut rows = table.iter()?;
         while let Some((key, row)) = rows.next().transpose()? {
             let group = GroupId(key.value().0);
-            let corrupt = |index| redb::Error::Corrupted(format!("row {index} of group {group} is missing or wrong"));
+            let corrupt =
+                |index| redb::Error::Corrupted(format!("log entry {index} of group {group} is missing or invalid"));
             let record = GroupRecord::decode(group, row.value()).ok_or_else(|| corrupt(RECORD))?;
             let mut state = LogState::empty(record.hard_state, record.anchor);
             while state.last.position.index < record.last {
@@ -84,7 +85,7 @@ impl Engine {
             groups.insert(group, state);
         }
         if !joiner.has_read_all_pieces()? {
-            return Err(redb::Error::Corrupted("a stored body piece belongs to no log entry".into()));
+            return Err(redb::Error::Corrupted("a stored chunk of an entry body belongs to no log entry".into()));
         }
         Ok((groups, transactions))
     }
@@ -151,5 +152,5 @@ impl LogReader for Engine {
 }
 
 const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
-    ReadError::Damaged { group, index, what: "its row or part of its body is missing, or fails its digest check" }
+    ReadError::Damaged { group, index, what: "the entry or part of its body is missing, or fails its digest check" }
 }

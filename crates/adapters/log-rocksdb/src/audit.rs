@@ -36,7 +36,7 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
             None => return Err(AuditError::ForeignKey),
         };
         let damaged = |what| AuditError::Damaged { group, index, what };
-        let state = states.get_mut(&group).ok_or_else(|| damaged("the entry's group has no record"))?;
+        let state = states.get_mut(&group).ok_or_else(|| damaged("the entry's group has no metadata record"))?;
         let entry = decode_entry(group, index, &value).map_err(|RecordDamage(what)| damaged(what))?;
         state.append(&entry).map_err(|invalid_change| damaged(what_breaks(&invalid_change)))?;
     }
@@ -71,8 +71,8 @@ fn failed(error: rocksdb::Error) -> AuditError {
 
 fn what_breaks(invalid_change: &InvalidChange) -> &'static str {
     match invalid_change {
-        InvalidChange::OutOfOrder { .. } => "it doesn't follow the entry before it",
-        InvalidChange::BreaksChain { .. } => "it breaks the digest chain",
-        _ => "it isn't the entry that was written",
+        InvalidChange::OutOfOrder { .. } => "the entry doesn't follow the previous one",
+        InvalidChange::BreaksChain { .. } => "the entry breaks the digest chain",
+        _ => "the stored entry differs from the one that was written",
     }
 }

@@ -115,7 +115,7 @@ pub enum OpenError {
         acknowledged: Position,
     },
     /// The vote in the log differs from the acknowledged vote.
-    #[error("group {group} acknowledged {acknowledged:?}, but its log has {found:?}")]
+    #[error("group {group} acknowledged the term and vote {acknowledged:?}, but its log has {found:?}")]
     ForeignVote {
         /// The group.
         group: GroupId,
@@ -388,7 +388,7 @@ fn audit_error(path: &Path, error: AuditError) -> OpenError {
     match error {
         AuditError::Damaged { group, index, what } => OpenError::Damaged { group, index, what },
         AuditError::ForeignKey => {
-            OpenError::ForeignDatabase { path: path.to_path_buf(), what: "it has an unknown key" }
+            OpenError::ForeignDatabase { path: path.to_path_buf(), what: "the database has an unknown key" }
         }
         AuditError::Failed(source) => OpenError::Database { path: path.to_path_buf(), source },
     }

@@ -80,7 +80,7 @@ impl LogReader for SharedDatabase {
             }
             let entry = decode_entry(group, index, value).map_err(|RecordDamage(what)| damaged(index, what))?;
             if !entry.head.follows(previous.chain) {
-                return Err(damaged(index, "it breaks the digest chain"));
+                return Err(damaged(index, "the entry breaks the digest chain"));
             }
             let cost = u64::from(entry.head.body_bytes) + ENTRY_OVERHEAD_BYTES;
             if cost > budget && !entries.is_empty() {

@@ -107,7 +107,7 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     let mut groups: BTreeSet<GroupId> = marked.into_iter().chain(applied.keys().copied()).collect();
     match db.as_ref().map(records) {
         Some(Ok(records)) => groups.extend(records.into_keys()),
-        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("it has an unknown key")),
+        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("the database has an unknown key")),
         // A scan also fails at a damaged record that was replaced long ago, so each record is looked up by itself.
         Some(Err(AuditError::Damaged { .. } | AuditError::Failed(_))) | None => {
             if groups.is_empty() {

@@ -37,7 +37,7 @@ pub struct RocksLog {
 
 /// RocksDB couldn't flush or compact.
 #[derive(Debug, Error)]
-#[error("the database failed {failures} times in the background")]
+#[error("RocksDB reported {failures} background errors")]
 struct BackgroundFailure {
     failures: u64,
 }

@@ -141,7 +141,8 @@ impl ObjectStore for EncryptedObjects {
         let key = self.key.clone();
         let label = name.to_owned();
         let encrypting = spawn_blocking(move || {
-            let encryptor = encryptor(&key, &label, length).map_err(|_| io::Error::other("age rejects the key"))?;
+            let encryptor = encryptor(&key, &label, length)
+                .map_err(|_| io::Error::other("the age library rejected the encryption key"))?;
             encrypt(encryptor, bytes.into())
         });
         let stored = encrypting.await.unwrap_or_else(|error| Err(error.into()));
@@ -179,7 +180,7 @@ impl ObjectStore for EncryptedObjects {
             }
             header = current;
         }
-        Err(ObjectError::outage(format!("{name} was replaced each time it was read")))
+        Err(ObjectError::outage(format!("the object {name} was overwritten during every attempt to read it")))
     }
 
     fn list(&self, prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {

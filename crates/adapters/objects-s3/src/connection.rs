@@ -76,7 +76,7 @@ impl Connection {
             }
             builder.no_gzip().no_brotli().no_zstd().no_deflate().user_agent(AGENT).build().map_err(|error| {
                 let cause = root_cause(&error);
-                refused(format!("can't set up HTTPS ({cause}): install CA certificates, or name some in AWS_CA_BUNDLE"))
+                refused(format!("can't set up HTTPS ({cause}): install CA certificates, or set AWS_CA_BUNDLE"))
             })
         };
         let downloads = build(Client::builder().read_timeout(PAUSE_MAX))?;
@@ -103,7 +103,10 @@ impl HttpConnector for Connection {
 impl HttpService for Connection {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         if !Url::parse(&request.uri().to_string()).is_ok_and(|url| url.origin() == self.endpoint.origin()) {
-            return Err(HttpError::new(HttpErrorKind::InvalidRequest, refused("not the configured endpoint")));
+            return Err(HttpError::new(
+                HttpErrorKind::InvalidRequest,
+                refused("the request URL is not at the configured endpoint"),
+            ));
         }
         // A container role without a token produces an empty header.
         if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {
@@ -126,7 +129,7 @@ impl HttpService for Connection {
             }
         }
         // `object_store` would retry an error of kind `Timeout`, and multiply the wait.
-        Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("silent for {seconds} s"))))
+        Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("the server was silent for {seconds} s"))))
     }
 }
 
@@ -153,11 +156,11 @@ fn certificates(file: &Path) -> Result<Vec<Certificate>, ObjectError> {
     let name = file.display();
     let pem = fs::File::open(file)
         .and_then(|file| text::read(file, text::BYTES_MAX))
-        .map_err(|error| refused(format!("can't read {name} ({error}): name a PEM file in AWS_CA_BUNDLE")))?;
+        .map_err(|error| refused(format!("can't read {name} ({error}): set AWS_CA_BUNDLE to a PEM file")))?;
     Certificate::from_pem_bundle(pem.as_bytes())
         .ok()
         .filter(|certificates| !certificates.is_empty())
-        .ok_or_else(|| refused(format!("{name} holds no certificates: name a PEM file in AWS_CA_BUNDLE")))
+        .ok_or_else(|| refused(format!("{name} holds no certificates: set AWS_CA_BUNDLE to a PEM file")))
 }
 
 /// The HTTP client counts the name lookup as part of connecting.

@@ -193,7 +193,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
         (_, "NoSuchBucket" | "InvalidBucketName") => {
             (Refused, "the bucket doesn't exist; check the bucket's name, or create it")
         }
-        (_, "InvalidAccessKeyId") => (Refused, "the server doesn't know the key; check AWS_ACCESS_KEY_ID"),
+        (_, "InvalidAccessKeyId") => (Refused, "the server doesn't know the access key; check AWS_ACCESS_KEY_ID"),
         (_, "SignatureDoesNotMatch") => (Refused, "the secret doesn't match the key; check AWS_SECRET_ACCESS_KEY"),
         (_, "ExpiredToken" | "InvalidToken" | "InvalidTokenId") => {
             (Refused, "the session token is wrong or expired; renew the keys and AWS_SESSION_TOKEN")

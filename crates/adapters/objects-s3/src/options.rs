@@ -28,7 +28,7 @@ impl<'a> RequestOptions<'a> {
             return Err(refused(format!("{KMS_KEY} has no effect: remove it, or set {ENCRYPTION}=aws:kms")));
         }
         if matches!(options.storage_class.as_deref(), Some("GLACIER" | "DEEP_ARCHIVE")) {
-            return Err(refused(format!("{CLASS} names an archive class: choose one with instant retrieval")));
+            return Err(refused(format!("{CLASS} is an archive storage class: choose one with instant retrieval")));
         }
         Ok(options)
     }

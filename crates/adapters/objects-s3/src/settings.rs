@@ -112,7 +112,7 @@ impl S3Settings {
             ([None, ..], Some(_)) => return Err(refused("a bucket needs the server's URL: set AWS_ENDPOINT_URL")),
             (_, Some(_)) => {
                 return Err(refused(
-                    "AWS_CREDENTIAL_SOURCE names a role: unset it, or unset AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY \
+                    "AWS_CREDENTIAL_SOURCE selects a role: unset it, or unset AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY \
                      and AWS_SESSION_TOKEN",
                 ));
             }

@@ -62,5 +62,5 @@ impl Drop for JoinOnDrop {
 }
 
 fn panicked() -> Result<(), WriteError> {
-    Err(WriteError { source: "the thread table-write panicked".into() })
+    Err(WriteError { source: "the `table-write` thread panicked".into() })
 }

@@ -25,7 +25,7 @@ pub(crate) enum StreamError {
     #[error("the stream ended early")]
     Ended,
     /// A length is over its limit, or the lengths can't be decoded.
-    #[error("the stream's lengths are malformed or over their limits")]
+    #[error("the stream's length fields are malformed or over their limits")]
     Malformed,
     /// The sender reset the stream, with a code.
     #[error("the stream was reset with code {code}")]

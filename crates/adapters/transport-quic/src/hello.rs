@@ -47,7 +47,7 @@ pub enum Lane {
 #[non_exhaustive]
 pub enum HelloError {
     /// The first byte names an unknown version.
-    #[error("unknown hello version {version}")]
+    #[error("the peer's handshake message has the unknown version {version}")]
     UnknownVersion {
         /// The byte.
         version: u8,

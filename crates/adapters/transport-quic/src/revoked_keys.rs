@@ -23,7 +23,7 @@ pub struct KeyFingerprint([u8; 32]);
 
 /// Text that isn't a fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a fingerprint has 64 hexadecimal digits")]
+#[error("a key fingerprint must have 64 hexadecimal digits")]
 pub struct ParseFingerprintError;
 
 impl KeyFingerprint {

@@ -75,7 +75,7 @@ pub struct QuicConfig {
 #[non_exhaustive]
 pub enum BindError {
     /// The credentials are another node's, or unreadable.
-    #[error("credentials of node {node}")]
+    #[error("can't use the credentials of node {node}")]
     Credentials {
         /// The node.
         node: NodeId,
@@ -83,7 +83,7 @@ pub enum BindError {
         source: CredentialsError,
     },
     /// The transport can't listen on the address.
-    #[error("listening on {listen}")]
+    #[error("can't listen on {listen}")]
     Listen {
         /// The address.
         listen: SocketAddr,
@@ -91,7 +91,7 @@ pub enum BindError {
         source: std::io::Error,
     },
     /// The TLS provider lacks the cipher suite for the start of QUIC connections.
-    #[error("setting up QUIC")]
+    #[error("can't set up QUIC")]
     Quic(#[from] quinn::crypto::rustls::NoInitialCipherSuite),
 }
 

@@ -15,7 +15,7 @@ impl TrustSource {
     /// The warning for a handshake that failed, at either end, because the secrets differ.
     pub(crate) fn other_secret(self, error: &ConnectionError) -> Option<&'static str> {
         let differs = self == Self::SharedSecret && HandshakeFailure::of(error) == Some(HandshakeFailure::Untrusted);
-        differs.then_some("the other end has another secret: give all members the same one")
+        differs.then_some("the peer uses a different shared secret: give all members the same one")
     }
 }
 

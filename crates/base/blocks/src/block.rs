@@ -28,7 +28,7 @@ pub struct Block {
 #[non_exhaustive]
 pub enum VerifyError {
     /// The bytes hash to another multihash.
-    #[error("the bytes hash to {found}")]
+    #[error("the block doesn't match its CID: the bytes hash to {found}")]
     Mismatch {
         /// The multihash of the bytes.
         found: Multihash,

@@ -52,7 +52,7 @@ pub struct Codec(pub u64);
 #[non_exhaustive]
 pub enum ParseCidError {
     /// Longer than [`CID_BYTES_MAX`].
-    #[error("a CID has at most {CID_BYTES_MAX} bytes")]
+    #[error("the CID is longer than the limit of {CID_BYTES_MAX} bytes")]
     TooLong,
     /// The text is in no known multibase.
     #[error("not a CID: neither a CIDv0 in base58btc nor a multibase text")]
@@ -67,7 +67,7 @@ pub enum ParseCidError {
         version: u64,
     },
     /// A CIDv0 inside a multibase prefix, which the specification forbids.
-    #[error("a CIDv0 is written in base58btc without a prefix")]
+    #[error("a CIDv0 must be written in base58btc, without a multibase prefix")]
     PrefixedV0,
     /// Inline bytes over the limit, or not as many as announced.
     #[error("an identity CID declares {bytes} bytes: it must hold exactly that many, and at most {INLINE_BYTES_MAX}")]
@@ -82,7 +82,7 @@ pub enum ParseCidError {
 
 /// The error for a CIDv0 of a multihash that isn't sha2-256.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a CIDv0 is always sha2-256, not {hash}")]
+#[error("a CIDv0 must use sha2-256, not {hash}")]
 pub struct NoV0 {
     /// The hash function that was given.
     pub hash: HashCode,

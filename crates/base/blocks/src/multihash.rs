@@ -260,7 +260,7 @@ impl<'de> Visitor<'de> for MultihashVisitor {
         let mut bytes = Vec::with_capacity(MULTIHASH_BYTES_MAX);
         while let Some(byte) = sequence.next_element::<u8>()? {
             if bytes.len() == MULTIHASH_BYTES_MAX {
-                return Err(A::Error::custom("longer than any multihash"));
+                return Err(A::Error::custom("the value is longer than any multihash"));
             }
             bytes.push(byte);
         }

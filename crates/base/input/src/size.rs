@@ -21,7 +21,9 @@ pub fn parse(text: &str) -> Result<u64, ParseError> {
         // Zero often means "off", so a nonzero size is never rounded down to zero.
         0 if text.contains(|digit| matches!(digit, '1'..='9')) => Err(FORM),
         // The parsing library saturates instead of reporting an overflow.
-        u64::MAX if text.parse::<u64>().is_err() => Err(ParseError("more bytes than fit into 64 bits")),
+        u64::MAX if text.parse::<u64>().is_err() => {
+            Err(ParseError("the size is too large for a 64-bit number of bytes"))
+        }
         bytes => Ok(bytes),
     }
 }

@@ -46,7 +46,7 @@ pub fn path(text: &str) -> Result<&Path, ParseError> {
     } else if has_stray_quote(text) {
         Err(ParseError("the path has a stray quote: remove it"))
     } else if Path::new(text).starts_with("~") {
-        Err(ParseError("only a shell replaces ~: write the whole path"))
+        Err(ParseError("~ is expanded only by a shell: write the whole path"))
     } else {
         Ok(Path::new(text))
     }

@@ -52,7 +52,7 @@ pub enum InvalidChange {
         next: HardState,
     },
     /// The truncation reaches into compacted entries, which are committed.
-    #[error("truncation from {from} reaches into the log compacted up to {anchor}")]
+    #[error("can't truncate the log from entry {from}: it is already compacted up to {anchor}")]
     TruncatesCompacted {
         /// The first index to drop.
         from: LogIndex,

@@ -190,7 +190,7 @@ pub enum CompactError {
         group: GroupId,
     },
     /// The log ends before `through`. The log is unchanged.
-    #[error("the log of group {group} ends at {last}, before {through}")]
+    #[error("the log of group {group} ends at {last}, so it can't be compacted through {through}")]
     BeyondEnd {
         /// The group.
         group: GroupId,

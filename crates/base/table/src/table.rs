@@ -164,7 +164,7 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 
 /// The table couldn't be read.
 #[derive(Debug, Error)]
-#[error("reading the table")]
+#[error("can't read the table")]
 pub struct ReadError {
     /// The underlying error.
     #[source]
@@ -173,7 +173,7 @@ pub struct ReadError {
 
 /// A batch couldn't be written.
 #[derive(Debug, Error)]
-#[error("writing to the table")]
+#[error("can't write to the table")]
 pub struct WriteError {
     /// The underlying error.
     #[source]
@@ -182,7 +182,7 @@ pub struct WriteError {
 
 /// A flush failed.
 #[derive(Debug, Error)]
-#[error("flushing the table")]
+#[error("can't flush the table")]
 pub struct FlushError {
     /// The underlying error.
     #[source]

@@ -98,7 +98,7 @@ pub enum ChangeRefusal {
         node: NodeId,
     },
     /// A learner lacks entries or payloads: as a voter, the learner would leave the group with too few copies.
-    #[error("node {node} has the log up to entry {match_index} and needs it up to {needed}")]
+    #[error("node {node} hasn't caught up: it has the log up to entry {match_index} and needs it up to {needed}")]
     NotCaughtUp {
         /// The learner.
         node: NodeId,
@@ -108,7 +108,7 @@ pub enum ChangeRefusal {
         needed: LogIndex,
     },
     /// No voter would be left.
-    #[error("no voter would be left")]
+    #[error("the group would have no voter left")]
     NoVoters,
     /// The group has the maximum number of members.
     #[error("a group has at most {MEMBERS_MAX} members")]

@@ -95,7 +95,9 @@ pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<
 async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let paths = if arguments.paths.is_empty() { vec![PathBuf::from("-")] } else { arguments.paths.clone() };
     if arguments.reference.is_some() && paths.len() > 1 && !arguments.wrap_with_directory {
-        return Err(CommandError::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
+        return Err(CommandError::usage(
+            "a reference points to a single CID: add --wrap-with-directory, or specify only one path",
+        ));
     }
     value_parsers::check_stdin_once(&paths)?;
     let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
@@ -210,7 +212,7 @@ async fn save_cache(cache: Option<FileCache>, output: &Output) {
     if let Some(cache) = cache
         && let Err(error) = cache.save().await
     {
-        output.warn(format_args!("the next run reads the changed files again: writing the cache: {error}"));
+        output.warn(format_args!("the cache wasn't saved, so the next run reads the changed files again: {error}"));
     }
 }
 

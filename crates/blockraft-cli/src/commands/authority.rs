@@ -116,7 +116,7 @@ async fn check_members(dir: &CaDirectory, connection: &ConnectionArguments) -> R
     if failed.is_empty() {
         return Ok(());
     }
-    let message = format!("members need the old authority, or can't be reached: {}", failed.join("; "));
+    let message = format!("some members still need the old CA, or can't be reached: {}", failed.join("; "));
     let hint = "nothing was changed; `blockraft members renew` gives a member a certificate from the new CA, and \
         `blockraft members remove` removes a lost member";
     Err(CommandError::new(Exit::Failed, message).hint(hint))

@@ -153,7 +153,8 @@ pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String
             _ => (DENYLIST.to_owned(), argument.as_str()),
         };
         if lists.insert(key.clone(), read_list(file)?).is_some() {
-            return Err(CommandError::usage(format!("two files are given for {key}")).hint("name each list: NAME=FILE"));
+            return Err(CommandError::usage(format!("two files were given for the setting {key}"))
+                .hint("name each list: NAME=FILE"));
         }
     }
     Ok(lists)
@@ -164,7 +165,7 @@ fn read_list(typed: &str) -> Result<String, CommandError> {
     let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
     let failed = |source: &dyn Display, error: io::Error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
-            CommandError::usage(format!("a cluster holds a denylist of at most {} MiB", VALUE_BYTES_MAX >> 20))
+            CommandError::usage(format!("a cluster-wide denylist is limited to {} MiB", VALUE_BYTES_MAX >> 20))
                 .hint("keep the rest in the members' files")
         }
         _ => CommandError::failed(format_args!("reading {source}"), &error),

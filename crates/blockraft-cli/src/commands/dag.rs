@@ -158,7 +158,9 @@ fn input(file: &Path, codec: Codec) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > INPUT_BYTES_MAX {
-        return Err(std::io::Error::other(format!("more than {INPUT_BYTES_MAX} bytes, too much for a block")));
+        return Err(std::io::Error::other(format!(
+            "the input has more than {INPUT_BYTES_MAX} bytes, too much for a block"
+        )));
     }
     if !matches!(codec, Codec::DAG_JSON | Codec::JSON) {
         return Ok(bytes);

@@ -149,7 +149,7 @@ fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Resul
     let mut names = BTreeMap::new();
     for path in paths {
         if let Some(other) = names.insert(content::last_name(path), path).filter(|other| *other != path) {
-            let message = format!("{} and {} would get the same name", escaped(other), escaped(path));
+            let message = format!("{} and {} would be saved under the same name", escaped(other), escaped(path));
             return Err(CommandError::usage(message).hint("get them one by one, with --output"));
         }
     }

@@ -111,7 +111,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
         (None, None) => return Err(CommandError::usage("name a client, a fingerprint or a file")),
     };
     if !force && keys.iter().any(|(key, _)| *key == own) {
-        let message = "this command itself uses that key, and would lock this client out".to_owned();
+        let message = "this client uses that key, so revoking it would lock the client out".to_owned();
         let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
         return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
@@ -124,7 +124,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     }
     let listed = listed(&client, output).await?;
     if listed.len() + keys.len() > REVOKED_KEYS_MAX {
-        let message = format!("the list has {} keys, and may have {REVOKED_KEYS_MAX}", listed.len());
+        let message = format!("the revocation list has {} keys; the limit is {REVOKED_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
         return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
@@ -275,7 +275,10 @@ async fn listed(client: &Client, output: &Output) -> Result<Vec<RevokedKeyEntry>
                     let record = target.record().unwrap_or(RevokedKeyRecord { holder: String::new(), since: 0 });
                     keys.push(RevokedKeyEntry { key, target, record });
                 }
-                None => output.complain(format_args!("{}: names no key", reference.name)),
+                None => output.complain(format_args!(
+                    "{}: the revocation record's name contains no key fingerprint",
+                    reference.name
+                )),
             }
         }
         after = page.next;

@@ -345,7 +345,7 @@ fn check_dialable(address: &PeerAddress) -> Result<(), CommandError> {
     if is_dialable(address) {
         return Ok(());
     }
-    Err(CommandError::usage(format!("the others can't reach a node at {address}: name its own address and port")))
+    Err(CommandError::usage(format!("other members can't reach a node at {address}: name its own address and port")))
 }
 
 /// Updates the member list in the client credentials directory after a membership change, because a client can't

@@ -157,7 +157,7 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
                 return change(pins, PinOperation::Add(options, expires), output).await;
             }
             if origins.len() > ORIGINS_MAX {
-                return Err(CommandError::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
+                return Err(CommandError::usage(format!("a fetch accepts at most {ORIGINS_MAX} origin addresses")));
             }
             let (client, roots, skipped) = roots_of(&pins, output).await?;
             let expires = expires.resolve(&client).await?.map(|it| it.time);
@@ -533,7 +533,7 @@ fn parse_name(text: &str) -> Result<String, String> {
     match text.len() {
         0 => Err("a name must not be empty; `pin rm --nameless` removes a pin without one".to_owned()),
         1..=NAME_BYTES_MAX => Ok(text.to_owned()),
-        _ => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
+        _ => Err(format!("the name must be at most {NAME_BYTES_MAX} bytes long")),
     }
 }
 

@@ -89,7 +89,7 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Co
     }
     progress.finish();
     if total.is_unreachable {
-        output.complain("no member can be reached: what isn't listed above was not tried; put all of it again later");
+        output.complain("no member can be reached: any input not listed above was not tried; repeat the command later");
     }
     client.close().await;
     if total.blocks > 1 {

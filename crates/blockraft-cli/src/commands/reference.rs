@@ -491,7 +491,7 @@ pub(crate) fn parse_name(text: &str) -> Result<String, String> {
 fn parse_stored_name(text: &str) -> Result<String, String> {
     match text {
         "" => Err("a name must not be empty".to_owned()),
-        _ if text.len() > NAME_BYTES_MAX => Err(format!("a name has at most {NAME_BYTES_MAX} bytes")),
+        _ if text.len() > NAME_BYTES_MAX => Err(format!("the name must be at most {NAME_BYTES_MAX} bytes long")),
         _ if is_reserved(text) => Err(format!("names that begin with {RESERVED} are reserved")),
         _ => Ok(text.to_owned()),
     }

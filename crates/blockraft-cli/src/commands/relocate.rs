@@ -121,7 +121,7 @@ fn parse_move(text: &str) -> Result<(NodeId, PeerAddress), String> {
     let node = node.trim().parse().ok().filter(|node| *node != 0).ok_or(expected)?;
     let address = address::parse(address).map_err(|error| error.to_string())?;
     if !address::is_dialable(&address) {
-        return Err(format!("the others can't reach a node at {address}: name its own address and port"));
+        return Err(format!("other members can't reach a node at {address}: name its own address and port"));
     }
     Ok((NodeId(node), address))
 }

@@ -182,7 +182,7 @@ fn node_on_volume(data_dir: &Path) -> Option<String> {
     let has_node = data_dir_in(volume).is_ok_and(|found| DataDir::exists(&found));
     has_node.then(|| {
         format!(
-            "{} holds a node: serve it with `{}`",
+            "{} is a node's data directory: serve it with `{}`",
             volume.display(),
             ShellCommand::arguments().option("--data", volume.display())
         )

@@ -64,7 +64,7 @@ async fn take_all(
                 None => {
                     skipped += 1;
                     let file = escaped(file.path().display());
-                    copier.progress.suspend(|| output.complain(format_args!("{file} isn't named like a block")));
+                    copier.progress.suspend(|| output.complain(format_args!("{file} is not a valid block file name")));
                 }
             }
         }
@@ -134,7 +134,7 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
     };
     let Some(dir) = dirs.into_iter().find(has_sharding) else {
         let failure =
-            CommandError::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
+            CommandError::new(Exit::Failed, format!("{told} is not a Kubo block store: the file SHARDING is missing"));
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));

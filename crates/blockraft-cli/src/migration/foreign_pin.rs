@@ -58,7 +58,7 @@ impl ForeignPin {
             return Err(flaw.clone());
         }
         let root = self.cid.parse::<Cid>().map_err(|error| causes(&error))?;
-        Label::new(&self.name).map_err(|_| "a name has at most 255 bytes; shorten it, and repeat")?;
+        Label::new(&self.name).map_err(|_| "a pin name is limited to 255 bytes; shorten it, and try again")?;
         let notes = self.meta.iter().map(|(key, value)| Label::new(key).ok().zip(Label::new(value).ok()));
         notes.collect::<Option<_>>().and_then(|notes| Notes::new(notes).ok()).ok_or(
             "metadata has at most 8 keys, 255 bytes per key or value, and 1,024 bytes in all; shorten it, and repeat",

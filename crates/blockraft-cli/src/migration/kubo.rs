@@ -248,7 +248,7 @@ impl KuboMigration<'_> {
                 return Ok(MigrationOutcome::Present);
             }
             if found.has_other_meta {
-                let reason = "the cluster has this pin with other metadata; remove that pin first";
+                let reason = "the cluster already has this pin with different metadata; remove that pin first";
                 return Ok(MigrationOutcome::Failed(reason.to_owned()));
             }
         }

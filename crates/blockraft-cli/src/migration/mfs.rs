@@ -150,7 +150,7 @@ async fn merge_item<'a>(
         Ok(ours) if ours.kind != EntryKind::Directory || theirs.kind != EntryKind::Directory => {
             Ok(MergeOutcome::Failed(CommandError::new(
                 Exit::Failed,
-                "the cluster has other content there; move that away, and repeat",
+                "the cluster has different content at this path; move it, and try again",
             )))
         }
         Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {

@@ -138,15 +138,15 @@ struct ExportedPin {
 fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     let mut exported: ExportedPin = serde_json::from_slice(text).map_err(|error| match text {
         _ if let Some(format) = other_format(text) => format.to_owned(),
-        _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
+        _ if text.len() == OBJECT_BYTES_MAX => format!("the entry has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
         _ if error.is_eof() => "the text is truncated; export the pinset again".to_owned(),
         [b'{', ..] => format!("{error} of this object"),
-        _ => "it is not a JSON object; remove it if it is a log line".to_owned(),
+        _ => "the entry is not a JSON object; remove it if it is a log line".to_owned(),
     })?;
     if exported.peer_map.is_some() {
         return Err("this is the output of `ipfs-cluster-ctl status`, which lacks mode and expiry".to_owned());
     }
-    pin.cid = exported.cid.get("/").unwrap_or(&exported.cid).as_str().ok_or("it has no CID")?.to_owned();
+    pin.cid = exported.cid.get("/").unwrap_or(&exported.cid).as_str().ok_or("the entry has no CID")?.to_owned();
     pin.name = exported.name.unwrap_or_default();
     for (key, value) in exported.metadata.into_iter().chain(exported.meta).flatten() {
         let Value::String(value) = value else {
@@ -162,7 +162,7 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
         || [MFS_PIN, DENYLIST_PIN, PIN_REQUEST_NOTE].contains(&pin.name.as_str())
         || pin.meta.contains_key(PIN_REQUEST_NOTE)
     {
-        return Err("its name or a key begins with `blockraft`, which is reserved; change it, and repeat".to_owned());
+        return Err("the pin name or a metadata key begins with `blockraft`, which is reserved; change it".to_owned());
     }
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {

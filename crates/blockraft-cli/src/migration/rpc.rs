@@ -132,7 +132,7 @@ impl KuboRpc {
     pub(crate) async fn outage(&self) -> Option<RpcError> {
         match self.body("block/get?arg=bafkqaaa&offline=true", 0).await.err()? {
             RpcError::TooLong { .. } => {
-                Some(RpcError::OtherServer("the server sent other data than the requested block"))
+                Some(RpcError::OtherServer("the server sent data that doesn't match the requested block"))
             }
             // Kubo ran the command, or the server is busy.
             RpcError::Refused { status: 429 | 500 | 503, .. } | RpcError::Late => None,
@@ -201,7 +201,10 @@ impl KuboRpc {
         if told.is_null() || told.get("Blocks").and_then(Value::as_u64) == Some(0) {
             return Ok(None);
         }
-        let root = told.get("Hash").and_then(Value::as_str).ok_or(RpcError::OtherServer("the response has no Hash"))?;
+        let root = told
+            .get("Hash")
+            .and_then(Value::as_str)
+            .ok_or(RpcError::OtherServer("the response has no `Hash` field"))?;
         root.parse().map(Some).map_err(|_| RpcError::UnsupportedRoot(escaped(root).to_string()))
     }
 

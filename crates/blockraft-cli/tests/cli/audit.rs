@@ -41,7 +41,8 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
         assert!(audited.iter().any(|line| line.ends_with(objects)), "{objects} in {audited:#?}");
     }
     let refused = |line: &String| {
-        line.starts_with("who=\"client:guest\"") && line.ends_with("\"refused: the client may not ask this\"")
+        line.starts_with("who=\"client:guest\"")
+            && line.ends_with("\"refused: the client is not authorized to send this request\"")
     };
     assert!(audited.iter().any(refused), "{audited:#?}");
     assert_eq!(lines(&node, "requested"), [""; 0]);

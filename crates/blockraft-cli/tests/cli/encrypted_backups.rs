@@ -88,7 +88,7 @@ fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
     let said = String::from_utf8(guessed.stderr).unwrap();
     assert!(guessed.status.success() && said.contains("warning: this new location is not encrypted"), "{said}");
     assert!(
-        said.contains("BLOCKRAFT_ENCRYPTION_KEY names no setting; did you mean BLOCKRAFT_BACKUP_KEY_FILE?"),
+        said.contains("BLOCKRAFT_ENCRYPTION_KEY doesn't match any setting; did you mean BLOCKRAFT_BACKUP_KEY_FILE?"),
         "{said}"
     );
 

@@ -47,7 +47,10 @@ async fn without_a_member_that_fetches_each_reason_is_told_at_once() {
     let begun = Instant::now();
     nodes.becomes(3, Life::Killed);
     let reasons = "node 1: set swarm_fetch; node 2: set swarm_fetch; node 3: nobody listens there";
-    assert_eq!(request_fetch(&nodes).await.unwrap_err().to_string(), format!("no member can do this ({reasons})"));
+    assert_eq!(
+        request_fetch(&nodes).await.unwrap_err().to_string(),
+        format!("no member can serve the request ({reasons})")
+    );
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
 
@@ -77,7 +80,7 @@ async fn a_wait_ends_with_the_reason_of_a_failure() {
     {
         let pins = cluster(move |_, _| status(phase.clone())).client().pin_set();
         let error = pins.until_fetched(PIN, |_| {}).await.unwrap_err();
-        assert_eq!(error.to_string(), format!("the fetch ended without all blocks: {reason}"));
+        assert_eq!(error.to_string(), format!("the fetch stopped before all blocks arrived: {reason}"));
     }
 }
 

@@ -15,7 +15,7 @@ use crate::expiry_pause::entry_after;
 use crate::settings::shared::{NAMED_DENYLISTS_MAX, is_denylist};
 
 pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
-    ensure!(lists.len() <= NAMED_DENYLISTS_MAX, "a restore takes at most {NAMED_DENYLISTS_MAX} denylists");
+    ensure!(lists.len() <= NAMED_DENYLISTS_MAX, "a restore accepts at most {NAMED_DENYLISTS_MAX} denylists");
     for (key, list) in lists {
         ensure!(
             is_denylist(key),

@@ -68,7 +68,7 @@ impl NewBucket {
         address: &str,
         retry: &OutageRetry,
     ) -> Result<Self, anyhow::Error> {
-        let label = Label::new(address).context("the address of a bucket has at most 255 bytes")?;
+        let label = Label::new(address).context("the address of a bucket may have at most 255 bytes")?;
         let store = opener.open(address).await?;
         ensure!(
             !Repository::new(Arc::clone(&store)).is_cluster_prefix().await?,
@@ -145,7 +145,7 @@ impl NewBucket {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn TieringHost = offline;
         host.commit(ColdCommand { tier: id, change: ColdChange::Propose(self.address.clone()) }).await?;
-        let tier = host.rows().tier()?.value.context("the catalog refuses the bucket")?;
+        let tier = host.rows().tier()?.value.context("the catalog didn't record the new bucket")?;
         host.change(&tier, ColdChange::Attach(tier.since)).await?;
         Ok(tier)
     }

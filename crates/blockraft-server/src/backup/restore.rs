@@ -209,7 +209,7 @@ fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, Fi
     let lock = File::options().write(true).open(dir.join("LOCK")).context("locking the directory")?;
     lock.try_lock().context("another restore is writing to the directory")?;
     let identity: NodeFile = toml::from_str(&fs::read_to_string(dir.join(UNFINISHED_RESTORE))?)?;
-    let formed = identity.itself().context("the node isn't among the members")?.address;
+    let formed = identity.itself().context("the node is missing from its own member list")?.address;
     let fits = |asked: SocketAddr| asked.ip() == formed.ip() && [0, formed.port()].contains(&asked.port());
     ensure!(
         address.as_ref().map(listening_for).is_none_or(fits),

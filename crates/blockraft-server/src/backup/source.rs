@@ -140,7 +140,7 @@ impl BackupSource for ClusterSource {
         let names: Vec<Multihash> = wanted.iter().map(|(name, _)| *name).collect();
         let (_, response) =
             self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted.clone() }).await?;
-        let DumpResult::Blocks(copies) = response else { return Err("the node sent no blocks".into()) };
+        let DumpResult::Blocks(copies) = response else { return Err("the node's response contains no blocks".into()) };
         let mut blocks = verified(&wanted, copies).await?;
         if blocks.iter().all(Option::is_some) || self.ask_each_member(&wanted, &mut blocks).await? {
             return Ok(blocks);

@@ -107,7 +107,9 @@ pub(crate) async fn ask(
 ) -> Result<InquiryResponse, anyhow::Error> {
     // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
     let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
-        ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
+        ConnectError::Handshake { .. } => {
+            anyhow!(error).context("the handshake failed; compare the members' secrets and clocks")
+        }
         _ => anyhow!(error),
     })?;
     let result = timeout(RESPONSE_TIMEOUT, connection.request(Bytes::from_static(INQUIRY_HEAD), Bytes::new())).await;

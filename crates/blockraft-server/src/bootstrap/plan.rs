@@ -28,7 +28,7 @@ pub enum PlanError {
     #[error("invalid member {0:?}")]
     Address(String, #[source] AddressError),
     /// Other machines can't reach the address of an entry.
-    #[error("the others can't reach the member {0:?}: name its own address and port")]
+    #[error("other members can't reach the member {0:?}: name its own address and port")]
     NotDialable(String),
     /// An entry has no name.
     #[error("the member {0:?} needs a name: write NAME=HOST:PORT")]

@@ -42,7 +42,7 @@ pub enum SecretError {
     #[error("expected the whole output of `blockraft secret`")]
     Malformed,
     /// A newer release made the secret.
-    #[error("a newer release made the secret: use that release")]
+    #[error("the secret was created by a newer release: use that release")]
     Newer,
     /// No key could be made.
     #[error("can't create the certificate authority")]

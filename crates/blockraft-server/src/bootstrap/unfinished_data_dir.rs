@@ -67,7 +67,7 @@ impl UnfinishedDataDir {
         // The directory is emptied later, so check that this member made it. This file is the first that a member
         // writes there.
         if !is_present(&file)? && !is_present(&file.with_extension("new"))? && has_more_than(&path, &NO_CONTENTS)? {
-            bail!("{} wasn't made by this member, which needs that name: move the directory away", path.display());
+            bail!("{} wasn't created by this member, which needs that path: move the directory away", path.display());
         }
         let kept = fs::read_to_string(&file).ok().and_then(|text| text.strip_prefix(FIRST_LINE)?.trim().parse().ok());
         // A new incarnation in place of an unreadable one is safe, as for a wiped volume.

@@ -124,7 +124,7 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
     let value = match quoted('"').or_else(|| quoted('\'')) {
         Some(None) => return Err("lacks the closing quote"),
         Some(Some((value, rest))) if rest.is_empty() || rest.trim_start().starts_with('#') => value,
-        Some(Some(_)) => return Err("has text behind the closing quote"),
+        Some(Some(_)) => return Err("has text after the closing quote"),
         // As in a shell, `#` starts a comment only at the beginning of a word.
         None => [" #", "\t#"].iter().fold(written, |value, mark| value.split(mark).next().unwrap_or(value)),
     };

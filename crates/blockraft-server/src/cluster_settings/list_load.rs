@@ -78,7 +78,7 @@ pub(super) fn interim_key(key: &str) -> String {
     format!("{key}:appended")
 }
 
-pub(super) const DAMAGED: &str = "is damaged, or of a later release: set it again";
+pub(super) const DAMAGED: &str = "is damaged, or from a newer release: set it again";
 
 /// How far reading a value may be ahead of parsing it.
 pub(super) const PAGES_MAX: usize = 4;

@@ -263,8 +263,7 @@ pub(crate) fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSet
     let bytes_max = if is_denylist(key) { VALUE_BYTES_MAX } else { SHORT_VALUE_BYTES_MAX };
     if value.len() > bytes_max {
         let most = bytes_max >> 20;
-        let problem =
-            format!("a cluster holds at most {most} MiB for this setting: keep the rest in the members' files");
+        let problem = format!("the cluster-wide value is limited to {most} MiB: keep the rest in the members' files");
         return Err(ClusterSettingError::Invalid(problem));
     }
     if is_denylist(key) && value.contains(FILE_RULE) {

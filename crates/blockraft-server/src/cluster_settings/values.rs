@@ -18,7 +18,7 @@ pub enum ClusterSettingError {
     #[error("a concurrent change of {0} came first: check the value, and try again")]
     Overtaken(String),
     /// The stored value of this key can't be read.
-    #[error("the cluster's {0} is damaged, or of a later release: replace it with `blockraft config set`")]
+    #[error("the cluster's {0} is damaged, or from a newer release: replace it with `blockraft config set`")]
     Foreign(String),
     /// A block of a large denylist couldn't be stored or read. Nothing was changed.
     #[error(

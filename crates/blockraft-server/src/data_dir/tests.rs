@@ -99,12 +99,15 @@ fn a_node_file_that_contradicts_itself_is_refused() {
         }
     };
     // The first such line is the node's own, the others belong to the members.
-    assert_eq!(contradiction(|text| text.replacen("node = 1", "node = 9", 1)), "the node isn't among the members");
+    assert_eq!(
+        contradiction(|text| text.replacen("node = 1", "node = 9", 1)),
+        "the node is missing from its own member list"
+    );
     let named_twice = contradiction(|text| text.replacen("node = 3", "node = 2", 1));
-    assert_eq!(named_twice, "a member is named twice");
-    assert_eq!(contradiction(|text| text.replacen("node = 3", "node = 0", 1)), "no member has the id 0");
+    assert_eq!(named_twice, "a member is listed twice");
+    assert_eq!(contradiction(|text| text.replacen("node = 3", "node = 0", 1)), "0 is not a valid member id");
     let other = contradiction(|text| text.replacen("node = 1", "node = 2", 1));
-    assert_eq!(other, "the member list has another incarnation of this node");
+    assert_eq!(other, "the member list has a different incarnation of this node");
 }
 
 #[test]

@@ -160,12 +160,14 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         }
         SwarmOperation::ExportKey(name) => {
             let key = PrivateKey::new(swarm.export_key(&name).await?).map(SwarmResult::PrivateKey);
-            return key.ok_or_else(|| SwarmErrorKind::Failed.because("the key is too long to be sent"));
+            return key.ok_or_else(|| SwarmErrorKind::Failed.because("the private key is too long to be sent"));
         }
         SwarmOperation::Resolve { name, may_be_cached } => {
             let resolved = swarm.resolve(&name, may_be_cached).await?;
             if resolved.path.len() > PATH_BYTES_MAX {
-                return Err(SwarmErrorKind::Invalid.because(format!("the value has more than {PATH_BYTES_MAX} bytes")));
+                return Err(
+                    SwarmErrorKind::Invalid.because(format!("the IPNS value has more than {PATH_BYTES_MAX} bytes"))
+                );
             }
             return Ok(SwarmResult::Resolved { path: resolved.path, ttl_seconds: resolved.ttl.as_secs() });
         }
@@ -187,7 +189,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         }
         SwarmOperation::SetPeerKey(key) => swarm.set_peer_key(key.expose().to_vec()).await,
         SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,
-        _ => Err(SwarmErrorKind::Invalid.because("this release doesn't know the request")),
+        _ => Err(SwarmErrorKind::Invalid.because("the node's release doesn't support this request")),
     };
     changed.map(told).map(SwarmResult::Key)
 }

@@ -84,8 +84,7 @@ fn mismatch(before: &BTreeSet<String>, now: &BTreeSet<String>) -> ServerError {
         false => format!("custom stores for {}", Vec::from_iter(names.iter().map(String::as_str)).join(" and ")),
     });
     ErrorKind::Configuration.because(anyhow!(
-        "the data directory was first started with {before}, and now with {now}: use the first stores, or replace the \
-         member by a new one"
+        "the data directory was first started with {before}, and now with {now}: use the original stores, or replace the member"
     ))
 }
 

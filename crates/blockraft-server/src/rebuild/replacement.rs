@@ -67,8 +67,8 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     );
     let marker = DatabaseHealth::of(&directory.catalog()).marker();
     // A start clears a postponed marker, and with it the request.
-    if !is_present(&marker)? || fs::read(&marker).context("reading the last request")? == POSTPONED {
-        durable_file::replace(&marker, REQUESTED).context("saving the request")?;
+    if !is_present(&marker)? || fs::read(&marker).context("reading the last rebuild request")? == POSTPONED {
+        durable_file::replace(&marker, REQUESTED).context("saving the rebuild request")?;
     }
     Ok(())
 }

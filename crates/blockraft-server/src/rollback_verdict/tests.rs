@@ -21,7 +21,7 @@ const fn mark(index: u64) -> HighWaterMark {
 fn the_verdict_is_kept_however_the_node_heard_it() {
     let ends = [
         anyhow!(StartError::BehindItsPast(FOUND)).context("starting the node"),
-        anyhow!(StopReason::MemberUnfit { source: Arc::new(FOUND) }).context("the node stopped on its own"),
+        anyhow!(StopReason::MemberUnfit { source: Arc::new(FOUND) }).context("the node stopped unexpectedly"),
     ];
     for ended in ends {
         let dir = tempdir().unwrap();
@@ -42,7 +42,7 @@ fn a_node_that_ended_for_another_reason_may_start_again() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("rolled-back");
     let ended =
-        Err::<(), _>(StopReason::Panicked { thread: "raft" }).context("the node stopped on its own").unwrap_err();
+        Err::<(), _>(StopReason::Panicked { thread: "raft" }).context("the node stopped unexpectedly").unwrap_err();
     keep(&path, &ended);
     assert!(read(&path).unwrap().is_none() && !is_in(&ended));
 }

@@ -80,7 +80,7 @@ pub enum SettingsError {
         source: toml::de::Error,
     },
     /// The times contradict each other.
-    #[error("heartbeat_ms, election_min_ms and election_max_ms don't fit together (a server's tick is 10 ms)")]
+    #[error("heartbeat_ms, election_min_ms and election_max_ms are incompatible (a server's tick is 10 ms)")]
     Times(#[from] ConfigError),
     /// A size is out of range.
     #[error("{setting} must be {range}, not {found}")]

@@ -132,7 +132,7 @@ fn check_given(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     let all = KEYS.join(", ");
     Err(InvalidSetting::new(
         key,
-        format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}"),
+        format!("is set per member: write it into blockraft.toml. Cluster-wide settings: {all}"),
     ))
 }
 

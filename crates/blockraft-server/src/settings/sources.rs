@@ -74,7 +74,7 @@ impl SettingOverrides {
                     if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &CLI_VARIABLES) };
                 let advice = advice(meant.map(|key| format!("{PREFIX}{}", key.to_uppercase())));
                 warn!(variable, advice, "variable_names_no_setting");
-                self.warnings.push(format!("{} names no setting; {advice}", variable.escape_debug()));
+                self.warnings.push(format!("{} doesn't match any setting; {advice}", variable.escape_debug()));
             }
         }
     }
@@ -215,7 +215,10 @@ fn nearest(typed: &str, others: &[&'static str]) -> Option<&'static str> {
 }
 
 fn advice(nearest: Option<String>) -> String {
-    nearest.map_or_else(|| "docs/reference/settings.md lists all".to_owned(), |name| format!("did you mean {name}?"))
+    nearest.map_or_else(
+        || "docs/reference/settings.md lists all settings".to_owned(),
+        |name| format!("did you mean {name}?"),
+    )
 }
 
 const PREFIX: &str = "BLOCKRAFT_";

@@ -436,7 +436,7 @@ async fn a_move_refuses_a_held_copy_and_only_an_abandoned_prefix_names_its_succe
     copy_directory(old, new);
     fs::create_dir(new.join("holders")).unwrap();
     fs::write(new.join("holders/rehearsal"), "marker").unwrap();
-    assert!(move_to("copy").await.unwrap_err().to_string().contains("another cluster holds the copy"));
+    assert!(move_to("copy").await.unwrap_err().to_string().contains("another cluster owns the copied bucket prefix"));
     fs::remove_dir_all(new.join("holders")).unwrap();
     copy_directory(old, new);
     move_to("copy").await.unwrap();

@@ -101,7 +101,7 @@ impl NameBinding {
         let end = end.filter(|end| validity(*end).is_some());
         let end = end.ok_or_else(|| Failed.because("the record would expire after the year 9999: check the clocks"))?;
         let record = IpnsRecord { sequence: current.sequence, end, value: current.value, ttl: self.ttl() };
-        let bytes = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
+        let bytes = record.sign(key).ok_or_else(|| Failed.because("signing the IPNS record with the key failed"))?;
         Ok(SignedRecord { record, bytes })
     }
 

@@ -224,7 +224,7 @@ impl KeyStore {
         all.extend(found.take(FILES_MAX));
         // The key of the peer id may have a second name, under which other members hold the key.
         if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && **known == public) {
-            return Err(Invalid.because(format!("this key is here already, as {known}")));
+            return Err(Invalid.because(format!("this node already has the key, as {known}")));
         }
         self.create(name, &bytes, all.len()).map(|()| key)
     }
@@ -233,7 +233,7 @@ impl KeyStore {
     fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
         self.check_free(name)?;
         if count > KEYS_MAX {
-            return Err(Invalid.because(format!("a node holds {KEYS_MAX} keys at most")));
+            return Err(Invalid.because(format!("a node can store at most {KEYS_MAX} IPNS keys")));
         }
         self.write(&self.path(name)?, bytes)
     }
@@ -296,8 +296,8 @@ pub fn check_key_name(name: &str) -> Result<(), SwarmError> {
     if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('.') {
         return Ok(());
     }
-    let rule = "bytes, no slash or control character, and no dot in front";
-    Err(Invalid.because(format!("the name of a key has 1 to {NAME_BYTES_MAX} {rule}")))
+    let rule = "bytes, no slash or control character, and no leading dot";
+    Err(Invalid.because(format!("the name of a key must have 1 to {NAME_BYTES_MAX} {rule}")))
 }
 
 pub(crate) fn not_own(name: &str) -> Result<&str, SwarmError> {

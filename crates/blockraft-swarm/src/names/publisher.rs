@@ -89,8 +89,8 @@ impl NamePublisher {
             return Err(Off.because(NO_ROUTING));
         }
         if reference.len() > REFERENCE_BYTES_MAX || Reserved::covers(reference) {
-            let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and doesn't begin with blockraft/");
-            return Err(Invalid.because(format!("the name of a published reference has {rule}")));
+            let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and must not begin with blockraft/");
+            return Err(Invalid.because(format!("the name of a published reference must have {rule}")));
         }
         options.check()?;
         self.replication.catch_up().await?;
@@ -309,8 +309,7 @@ pub(crate) fn describe(name: Option<&str>, id: PeerId, reference: Option<String>
 const NO_ROUTING: &str = "publishing a name needs swarm_bootstrap or swarm_routers in blockraft.toml; \
     with --allow-offline, only the cluster's gateways serve the name";
 
-const TOO_SLOW: &str =
-    "nobody has accepted the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
+const TOO_SLOW: &str = "no peer or router has accepted the record yet, and the cluster keeps trying: check swarm_bootstrap and swarm_routers";
 
 const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockraft key import`";
 

@@ -98,7 +98,7 @@ impl NameResolver {
         if resolved.path.starts_with("/ipfs/") && is_path(&resolved.path) {
             return Ok(resolved);
         }
-        Err(Absent.because(format!("{name} leads to no path under /ipfs/ within {DEPTH_MAX} names")))
+        Err(Absent.because(format!("{name} doesn't resolve to an /ipfs/ path within {DEPTH_MAX} lookups")))
     }
 
     async fn of_key(&self, id: PeerId, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
@@ -190,7 +190,7 @@ impl NameResolver {
 
 async fn with_permit<T>(slots: &Semaphore, lookup: impl Future<Output = T>) -> Result<T, SwarmError> {
     let permit = timeout(PERMIT_TIMEOUT, slots.acquire()).await;
-    let _place = permit.map_err(|_| Unreachable.because("too many names are looked up at once: try again"))?;
+    let _place = permit.map_err(|_| Unreachable.because("too many concurrent name lookups: try again"))?;
     Ok(lookup.await)
 }
 

@@ -28,7 +28,7 @@ fn a_wrong_setting_is_named_with_its_remedy() {
         (|config| config.addresses = vec!["/dns/a.example/tcp/1".into()], "swarm_addresses needs swarm_listen"),
         (|config| config.peers = vec!["/ip4/1.1.1.1/tcp/1".into()], "is not an address with a peer id"),
         (|config| config.bootstrap = peer("/ip4/10.0.0.1/tcp/1"), "add its range to swarm_allow"),
-        (|config| config.dht = "wan".into(), "swarm_dht is \"public\""),
+        (|config| config.dht = "wan".into(), "swarm_dht must be \"public\""),
         (|config| config.gateways = vec!["gateway.example".into()], "is not a URL"),
         (|config| config.share = SharingPolicy::All, "swarm_share needs swarm_listen"),
         (|config| config.announce = true, "swarm_announce needs"),

@@ -60,7 +60,7 @@ pub struct Catalog<T: Table> {
 pub enum OpenError {
     /// The table holds the catalog of another cluster, of a cluster bootstrapped with other members, or of another
     /// group.
-    #[error("the table holds the catalog of another log, which began with {found:?} and not with {expected:?}")]
+    #[error("the stored catalog belongs to another log, which began with {found:?} and not with {expected:?}")]
     Foreign {
         /// The chain digest at the start of the log of this catalog.
         found: ChainDigest,
@@ -76,7 +76,7 @@ pub enum OpenError {
         source: DecodeRecordError,
     },
     /// The table has rows and no state: the state record was removed.
-    #[error("the catalog has rows but no state record")]
+    #[error("the catalog's table contains entries but no state record")]
     StateMissing,
     /// The old state, replaced by a snapshot, can't be removed.
     #[error("deleting the state that a snapshot replaced")]

@@ -29,7 +29,7 @@ pub enum VisitError {
     #[error(transparent)]
     Walk(#[from] WalkError),
     /// The visited blocks or the pending links of a large DAG can't be recorded.
-    #[error("recording the state of the walk")]
+    #[error("recording the state of the DAG traversal")]
     Record(#[source] Arc<io::Error>),
 }
 

@@ -53,7 +53,7 @@ impl AddDefaults {
 
     fn set(&mut self, key: &str, text: &str, shards_by_size: &mut bool) -> Result<(), Box<dyn std::error::Error>> {
         let recipe = &mut self.recipe;
-        let number = || text.parse::<u64>().map_err(|_| "the value is a whole number");
+        let number = || text.parse::<u64>().map_err(|_| "the value must be a whole number");
         match (key, text) {
             ("unixfs-v0-2015", "") => {
                 *self = Self::of(Profile::UNIXFS_V0_2015);
@@ -66,13 +66,13 @@ impl AddDefaults {
             (_, "") => return Err(KEYS.into()),
             ("cidversion", "0") => self.cid_version = Some(CidVersion::V0),
             ("cidversion", "1") => self.cid_version = Some(CidVersion::V1),
-            ("cidversion", _) => return Err("the value is 0 or 1".into()),
+            ("cidversion", _) => return Err("the value must be 0 or 1".into()),
             ("unixfsrawleaves", _) => self.raw_leaves = Some(value::flag(text)?),
             ("hashfunction", _) => recipe.hash = text.parse()?,
             ("unixfschunker", _) => recipe.set_chunker(text, BLOCK_BYTES_MAX as usize)?,
             ("unixfsdaglayout", "balanced") => recipe.layout = DagLayout::Balanced,
             ("unixfsdaglayout", "trickle") => recipe.layout = DagLayout::Trickle,
-            ("unixfsdaglayout", _) => return Err("the value is balanced or trickle".into()),
+            ("unixfsdaglayout", _) => return Err("the value must be balanced or trickle".into()),
             ("unixfsfilemaxlinks", _) => recipe.set_file_links(number()?)?,
             ("unixfsdirectorymaxlinks", _) => recipe.set_directory_links(number()?),
             ("unixfshamtdirectorymaxfanout", _) => recipe.set_shard_fanout(number()?)?,
@@ -86,7 +86,7 @@ impl AddDefaults {
                     "links" => (DirectoryMeasure::NamesAndCids, true),
                     "block" => (DirectoryMeasure::Block, true),
                     "disabled" => (DirectoryMeasure::NamesAndCids, false),
-                    _ => return Err("the value is links, block or disabled".into()),
+                    _ => return Err("the value must be links, block or disabled".into()),
                 };
             }
             _ => return Err(KEYS.into()),

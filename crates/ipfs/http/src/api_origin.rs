@@ -21,7 +21,7 @@ pub struct ApiOrigin {
 
 /// Text that isn't one origin. The text isn't quoted, since it may have a password.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("an origin is SCHEME://HOST or SCHEME://HOST:PORT, without wildcard, user or path")]
+#[error("an origin must be SCHEME://HOST or SCHEME://HOST:PORT, without wildcard, user or path")]
 #[non_exhaustive]
 pub struct ParseApiOriginError;
 

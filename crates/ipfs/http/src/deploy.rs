@@ -43,7 +43,7 @@ async fn deploy(
     let name = Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?;
     check_right(node, &caller, &name).await?;
     if escaped(&name).to_string() != name.as_str() || name.as_str().trim() != name.as_str() {
-        return Err(RpcError::bad_request("the name has hidden characters, or white space at an end"));
+        return Err(RpcError::bad_request("the name has invisible characters, or leading or trailing white space"));
     }
     let (cid, expected) = parse(request.uri.query().unwrap_or_default())?;
     if let Some(AuditLogRecord(record)) = request.extensions.get() {

@@ -64,9 +64,8 @@ pub(crate) fn carried(router: Router<Arc<HandlerState>>, served: &Arc<HandlerSta
             let Some(demanded) = request.headers().get(POSITION) else { return next.run(request).await };
             let caught_up = match demanded.to_str().ok().and_then(parse) {
                 Some(at_least) => catch_up(&node, at_least).await,
-                None => {
-                    Err((StatusCode::BAD_REQUEST, "Blockraft-Position is TERM.INDEX, such as 7.1234\n").into_response())
-                }
+                None => Err((StatusCode::BAD_REQUEST, "Blockraft-Position must be TERM.INDEX, such as 7.1234\n")
+                    .into_response()),
             };
             if let Err(refusal) = caught_up {
                 let (parts, body) = request.into_parts();

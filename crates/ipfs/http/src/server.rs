@@ -87,10 +87,14 @@ impl Server {
         address_scope: impl Fn(SocketAddr) -> AddressScope,
     ) -> io::Result<Self> {
         if config.insecure && config.tokens_on_loopback {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "insecure contradicts tokens_on_loopback"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "the settings insecure and tokens_on_loopback can't be combined",
+            ));
         }
         if config.public_shared && (config.public_reads || config.insecure) {
-            let refusal = "public_reads and insecure open all content, and so contradict public_shared";
+            let refusal =
+                "public_shared can't be combined with public_reads or insecure, which make all content public";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
         let allowed = config.tls.is_some() || config.allow_plaintext || config.insecure;

@@ -44,7 +44,7 @@ pub enum ChargeError {
     #[error("the owner's quota is too small for the blocks: {QUOTA_ADVICE}; `ipfs repo stat` shows the usage")]
     OverQuota,
     /// The owner doesn't exist.
-    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
+    #[error("the owner doesn't exist: create it with `blockraft owner set`")]
     OwnerAbsent,
     /// The owner's incomplete pin requests hold too much data outside its quota.
     #[error("the owner's incomplete pin requests exceed {WASTE_QUOTAS_MAX} times its quota: remove the failed ones")]

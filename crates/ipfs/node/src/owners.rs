@@ -17,7 +17,7 @@ pub enum OwnerError {
     )]
     InUse,
     /// The token with this name would act for a later owner of the same name.
-    #[error("a token still names this owner: run `{}`", ShellCommand::new("blockraft token rm").operand(.0))]
+    #[error("a token still belongs to this owner: run `{}`", ShellCommand::new("blockraft token rm").operand(.0))]
     HasToken(String),
     /// The requested rights are invalid.
     #[error(

@@ -28,7 +28,7 @@ pub enum TokenScope {
 
 /// Text that isn't a scope.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{text:?} is no scope: use read, write, pin or admin")]
+#[error("{text:?} is not a scope: use read, write, pin or admin")]
 pub struct ParseScopeError {
     /// The text.
     pub text: String,
@@ -40,7 +40,7 @@ pub struct TokenName(String);
 
 /// Text that can't name a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a token's name has 1 to {NAME_BYTES_MAX} letters, digits, dots and hyphens")]
+#[error("a token's name must have 1 to {NAME_BYTES_MAX} letters, digits, dots and hyphens")]
 pub struct BadTokenName;
 
 /// The record of a token.

@@ -32,7 +32,7 @@ pub struct SnapshotRow {
 #[non_exhaustive]
 pub enum DecodeRowsError {
     /// This release doesn't read the version.
-    #[error("version {found} of a snapshot's rows is not supported, only versions up to {supported} are")]
+    #[error("snapshot record version {found} is not supported; the newest supported version is {supported}")]
     Version {
         /// The version of the rows; zero for empty input.
         found: u8,
@@ -43,7 +43,7 @@ pub enum DecodeRowsError {
     #[error("the sessions and imports of a snapshot are truncated")]
     Clients,
     /// A row is truncated, or names no block.
-    #[error("row {number} of a snapshot can't be read")]
+    #[error("catalog record {number} of a snapshot can't be decoded")]
     Row {
         /// The number of the row, from zero.
         number: usize,

@@ -63,7 +63,7 @@ pub enum FillError {
     #[error("no entries were supplied for a non-empty range")]
     Empty,
     /// More entries were given than the range has.
-    #[error("entry {index} lies beyond the range")]
+    #[error("entry {index} is beyond the range of entries to append")]
     Beyond {
         /// The index of the first excess entry.
         index: LogIndex,

@@ -69,7 +69,7 @@ pub enum ConfigError {
     },
     /// Followers would start elections while the leader is healthy.
     #[error(
-        "the shortest election timeout of {election_ticks_min} ticks must exceed two heartbeats of {heartbeat_ticks}"
+        "the shortest election timeout of {election_ticks_min} ticks must exceed two heartbeats of {heartbeat_ticks} ticks"
     )]
     HeartbeatsTooRare {
         /// Ticks between heartbeats.
@@ -78,7 +78,7 @@ pub enum ConfigError {
         election_ticks_min: u32,
     },
     /// The range of election timeouts is empty.
-    #[error("the longest election timeout of {max} ticks lies below the shortest of {min}")]
+    #[error("the maximum election timeout of {max} ticks is less than the minimum of {min} ticks")]
     ElectionRangeEmpty {
         /// The shortest election timeout.
         min: u32,
@@ -86,7 +86,7 @@ pub enum ConfigError {
         max: u32,
     },
     /// A stall would be declared before an election could be over.
-    #[error("a commit stall of {commit_stall_ticks} ticks must exceed two election timeouts of {election_ticks_max}")]
+    #[error("commit_stall_ticks ({commit_stall_ticks}) must exceed twice election_ticks_max ({election_ticks_max})")]
     StallTooShort {
         /// The configured timeout for a stalled commit index.
         commit_stall_ticks: u32,

@@ -50,7 +50,7 @@ pub enum RestoreError {
     #[error("node id 0 is invalid")]
     NoId,
     /// The state machine holds entries that the log does not reach.
-    #[error("applied up to entry {applied}, but the log ends at {last}")]
+    #[error("the state machine has applied up to entry {applied}, but the log ends at {last}")]
     AppliedBeyondLog {
         /// The last applied entry.
         applied: LogIndex,
@@ -58,7 +58,7 @@ pub enum RestoreError {
         last: LogIndex,
     },
     /// The term boundaries are not in order or don't lead from the anchor to the last entry.
-    #[error("the term boundaries don't lead from the anchor to the last entry")]
+    #[error("the log's term boundaries are out of order, or don't span from the compaction point to the last entry")]
     Terms,
     /// The tail isn't the end of the log: a gap, another term, or a broken digest chain.
     #[error("the entry headers after the applied entry are incomplete at {index}")]
@@ -85,7 +85,7 @@ pub enum RestoreError {
         lost: LostTail,
     },
     /// The configuration comes from an entry that isn't applied.
-    #[error("the configuration comes from entry {index}, which is not applied")]
+    #[error("the restored membership comes from entry {index}, which has not been applied")]
     MembershipNotApplied {
         /// The entry.
         index: LogIndex,

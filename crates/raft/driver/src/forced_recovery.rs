@@ -114,7 +114,7 @@ pub enum RecoveryRefusal {
         node: NodeId,
     },
     /// The survivor was named as lost, which is allowed only if it is the only member.
-    #[error("node {node} is the survivor: it can't be lost")]
+    #[error("node {node} is the survivor, so it can't be listed as lost")]
     SurvivorLost {
         /// The survivor.
         node: NodeId,

@@ -499,8 +499,7 @@ impl<O, E> DriverShared<O, E> {
         }
         let times = self.refusals.fetch_add(1, Ordering::Relaxed) + 1;
         if times.is_power_of_two() {
-            let remedy =
-                "the peer has other data than the member of its id: remove the member, add the peer with a new id";
+            let remedy = "the peer's data directory isn't that member's: remove the member, add the peer with a new id";
             warn!(node = self.node.0, peer = peer.node.0, times, remedy, "ignored_other_incarnation");
         }
         false

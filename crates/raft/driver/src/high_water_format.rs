@@ -16,7 +16,7 @@ pub enum DecodeMarksError {
     #[error("the high-water marks are incomplete or damaged")]
     Damaged,
     /// A later release wrote the bytes.
-    #[error("it has version {found}, and this release reads version {VERSION}")]
+    #[error("the high-water marks have format version {found}, and this release reads version {VERSION}")]
     Newer {
         /// The version of the encoding.
         found: u32,

@@ -45,7 +45,7 @@ pub enum NotProposed {
     #[error("this member does not lead")]
     NotLeader,
     /// The proposal was meant for another term than the present one.
-    #[error("the proposal wasn't meant for the current term {term}")]
+    #[error("the proposal was made for a term other than the current term {term}")]
     OtherTerm {
         /// The member's present term.
         term: Term,
@@ -72,7 +72,7 @@ pub enum NotProposed {
     Gate(#[source] GateRefusal),
     /// The proposal was in the log of a leader that lost the leadership before the commit, and another entry has
     /// replaced the proposal for good.
-    #[error("another leader's entry overwrote it")]
+    #[error("another leader's entry overwrote the proposal")]
     Overwritten,
     /// This member is shutting down.
     #[error("this member is shutting down")]

@@ -97,7 +97,7 @@ impl Host {
         let owner = if address == self.address { Some(NodeId(self.id.0)) } else { state.hosts.get(&address).copied() };
         match owner {
             Some(owner) if owner == host => Ok(()),
-            Some(owner) => Err(Error::Invalid(format!("host {owner} has the address {address}: give each its own"))),
+            Some(owner) => Err(Error::Invalid(format!("host {owner} already uses {address}: choose another address"))),
             None if id == self.id => Err(Error::Invalid(format!("this host is at {}, not {address}", self.address))),
             None => {
                 state.hosts.retain(|_, known| *known != host);

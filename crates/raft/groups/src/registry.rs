@@ -47,7 +47,7 @@ impl Registry {
         fs::create_dir_all(&root)?;
         let lock = open_lock_file(&root.join("lock"))?;
         lock.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => io::Error::other("a running host or member uses it"),
+            TryLockError::WouldBlock => io::Error::other("a running host or member uses this directory"),
             TryLockError::Error(error) => error,
         })?;
         // A killed process may have left a rename that a power cut would still undo.

@@ -354,7 +354,7 @@ impl Transport for GuardedTransport {
             Some(SUPERSEDED) => IdentityRefusal::Superseded.connect_failure(),
             _ if link.greeting == VersionHandshake::TooOld => TOO_OLD,
             Some(_) => "this node doesn't accept its process as that member",
-            None => "it is connected, but sends no greeting",
+            None => "it is connected, but sends no handshake message",
         };
         Some(ConnectFailure::Other(cause.to_owned()))
     }

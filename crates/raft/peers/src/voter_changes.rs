@@ -54,7 +54,7 @@ pub enum VotersError {
     Members(#[from] MembersError),
     /// Another call changed the voters first.
     #[error(
-        "another call changed the voters to {:?} meanwhile: repeat this call only if it shall override that one",
+        "another call changed the voters to {:?} meanwhile: repeat this call only to override that change",
         .voters.iter().map(|node| node.0).collect::<Vec<_>>()
     )]
     Conflict {

@@ -41,7 +41,9 @@ impl<B: Backend> Database for DatabaseHandle<B> {
         let position = tracker.list().rows.position();
         let has_entries = !tracker.list().rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
         if position.is_none() && (tracker.list().count() > 0 || has_entries) {
-            return Err(io::Error::other("the block list is left from another member: delete it, and keep the store"));
+            return Err(io::Error::other(
+                "the block list belongs to another member: delete the list, and keep the store",
+            ));
         }
         Ok(position.map(<[u8]>::to_vec))
     }

@@ -12,5 +12,5 @@ pub(crate) fn list_failed(error: &(dyn StdError + 'static)) -> Error {
     let mut causes = core::iter::successors(Some(error), |cause| (*cause).source());
     let is_damage = causes.any(|cause| cause.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::InvalidData));
     let kind = if is_damage { ErrorKind::DataLost } else { ErrorKind::of_causes(error) };
-    kind.saying(with_causes("the block list failed", error))
+    kind.saying(with_causes("can't read or write the block list", error))
 }

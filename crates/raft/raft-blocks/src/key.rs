@@ -60,7 +60,9 @@ impl Serialize for Key {
 impl<'de> Deserialize<'de> for Key {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = <&[u8]>::deserialize(deserializer)?;
-        (bytes.len() <= BYTES_MAX).then(|| Self::new(bytes)).ok_or_else(|| D::Error::custom("longer than any CID"))
+        (bytes.len() <= BYTES_MAX)
+            .then(|| Self::new(bytes))
+            .ok_or_else(|| D::Error::custom("the key is longer than any CID"))
     }
 }
 

@@ -130,7 +130,7 @@ impl<B: Backend> Replica<B> {
             let command = snapshot.item::<B::Command>()?;
             let (found, effect) = B::split(command.clone());
             if found != key {
-                let text = format!("the snapshot lacks {}", B::parse(&key)?);
+                let text = format!("the snapshot lacks block {}", B::parse(&key)?);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
             let BlockEffect::Put(block) = effect else { continue };

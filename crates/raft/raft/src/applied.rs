@@ -72,7 +72,8 @@ impl AppliedState {
     }
 
     pub(crate) fn of_record(record: &[u8]) -> io::Result<Self> {
-        let unknown = || io::Error::other("the position in the database is damaged, or a newer release wrote it");
+        let unknown =
+            || io::Error::other("the applied log position in the database is damaged, or a newer release wrote it");
         record.strip_prefix(&[RECORD_VERSION]).and_then(|bytes| decode(bytes).ok()).ok_or_else(unknown)
     }
 }

@@ -137,7 +137,8 @@ fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> 
         snapshot.write_to(out)?;
         let blocks @ 1.. = lost.load(Ordering::Relaxed) else { return Ok(()) };
         if path.try_exists()? {
-            let text = format!("no member has {blocks} of the blocks, but the existing file may: choose a new path");
+            let text =
+                format!("no member has {blocks} of the blocks, but the old backup may have them: use a new path");
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
         }
         warn!(path = %path.display(), blocks, "backup_lacks_lost_blocks");
@@ -165,7 +166,7 @@ impl Destination {
         }
         if self.content == Content::WithoutBlocks && self.may_have_blocks()? {
             return Err(invalid(format!(
-                "{path} may be a full backup, which one without blocks never replaces: choose another path"
+                "{path} may be a full backup, so a backup without blocks won't replace it: choose another path"
             )));
         }
         Ok(())

@@ -172,7 +172,7 @@ impl BootstrapTask<'_> {
         };
         if self.listed.keys().all(is_empty) {
             return Err(
-                ErrorKind::Invalid.saying(format_args!("no listed member has a group, and at this one, {veto}"))
+                ErrorKind::Invalid.saying(format_args!("no listed member has a group, and on this member {veto}"))
             );
         }
         Ok(())
@@ -201,7 +201,7 @@ impl BootstrapTask<'_> {
             Some((_, InquiryResponse::Empty { listed }, ..)) if listed.is_empty() => {
                 Some(format!("member {node} may not bootstrap"))
             }
-            Some(response) => self.found(response).is_none().then(|| format!("member {node} lists other ids")),
+            Some(response) => self.found(response).is_none().then(|| format!("member {node} lists other member ids")),
         };
         self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")
     }

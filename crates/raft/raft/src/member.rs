@@ -407,7 +407,7 @@ impl<A: App> Member<A> {
 
     /// A member that can't run alone needs no record of its loss, since every start asks its peers.
     async fn wiped(&self, by: NodeId, can_run_alone: bool) -> Error {
-        let report = format!("member {by} knows member {} with other data", self.own.node);
+        let report = format!("member {by} has recorded a different data directory for member {}", self.own.node);
         if !can_run_alone {
             return lost(&self.files, report);
         }

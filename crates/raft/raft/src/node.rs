@@ -140,8 +140,9 @@ impl<A: App> RaftNode<A> {
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
         let files = Arc::clone(&flusher.files);
         let flush = move |_: &dyn FileStore| {
-            let anchor =
-                running.save(&flusher)?.ok_or_else(|| io::Error::other("the database has postponed its sync"))?;
+            let anchor = running
+                .save(&flusher)?
+                .ok_or_else(|| io::Error::other("the application's database has postponed its sync"))?;
             running.transfers.compaction_wanted.lock().replace(anchor.position.index);
             Ok(anchor.position.index)
         };

@@ -212,7 +212,7 @@ impl<A: App> OpenedStorage<A> {
             )
         } else if origin.bootstraps == Some(false) {
             Some(
-                "`bootstrap_if(false)` forbids a new one: check the directory and its volume, list the members of the \
+                "`bootstrap_if(false)` forbids a new group: check the directory and its volume, list the members of the \
                  group to join, or allow the bootstrap on every listed member",
             )
         } else {

@@ -236,7 +236,7 @@ impl<A: App> RunningMember<A> {
                 needed()
             ))),
             (None, None) => Err(ErrorKind::Unavailable.saying(format_args!(
-                "no member {node} waits at {address}{}: start it on an empty storage, with a list that also names this \
+                "no member {node} waits to join at {address}{}: start it on an empty storage, with a list that also names this \
                  member",
                 cause_in_parentheses(self.transport.as_ref(), node)
             ))),

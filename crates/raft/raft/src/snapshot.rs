@@ -119,7 +119,8 @@ fn write_noted<T: Serialize + DeserializeOwned>(out: &mut dyn Write, item: &T) -
 /// Writes four bytes of length, and the encoding of `item`.
 pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     let bytes = encode_readable(item)?;
-    let length = u32::try_from(bytes.len()).map_err(|_| io::Error::other("an item has 4 GiB or more: split it"))?;
+    let length =
+        u32::try_from(bytes.len()).map_err(|_| io::Error::other("a snapshot item is 4 GiB or more: split it"))?;
     note_bytes(size_of_val(&length) + bytes.len());
     out.write_all(&length.to_le_bytes())?;
     out.write_all(&bytes)
@@ -157,8 +158,8 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     postcard::from_bytes_exact(bytes).map_err(|error| {
         // postcard's own messages are only the names of its variants.
         let cause = match error {
-            DeserializerError::TrailingBytes => "bytes are left over",
-            DeserializerError::Decode(DecodeError::Pop(_)) => "the bytes end too early",
+            DeserializerError::TrailingBytes => "bytes are left over after the value",
+            DeserializerError::Decode(DecodeError::Pop(_)) => "the input is truncated",
             DeserializerError::UnsupportedDeserAny
             | DeserializerError::UnsupportedDeserIdent
             | DeserializerError::UnsupportedDeserIgnoredAny => "the type needs a self-describing format",

@@ -237,7 +237,7 @@ fn a_log_that_has_lost_its_end_is_not_migrated() {
     let (directory, _lock) = rocksdb_directory();
     let before = other_names(directory.path());
     let error = FileLog::migrating_from(move |_| Ok(disk.open()))(directory.path()).unwrap_err();
-    assert!(error.source().unwrap().to_string().contains("has lost its end"), "{error:?}");
+    assert!(error.source().unwrap().to_string().contains("lacks its last entries"), "{error:?}");
     assert_eq!(other_names(directory.path()), before);
     assert!(matches!(FileLog::open(&directory), Err(OpenError::Foreign)));
 }

@@ -280,7 +280,7 @@ fn an_audit_finds_what_does_not_belong() {
             db.put(key::entry(GROUP, entry.head.position.index), encode_entry(GROUP, &entry)).expect("put");
         }),
         ("a group without a record", |db| db.delete(key::group(GROUP)).expect("deleted")),
-        ("it has an unknown key", |db| db.put(b"k", b"v").expect("put")),
+        ("the database has an unknown key", |db| db.put(b"k", b"v").expect("put")),
         ("a lost last entry", |db| db.delete(key::entry(GROUP, LogIndex(50))).expect("deleted")),
     ];
     for (what, spoil) in spoils {

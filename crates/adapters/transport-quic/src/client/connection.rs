@@ -52,7 +52,7 @@ pub enum ConnectError {
         source: std::io::Error,
     },
     /// The handshake failed: no node responded, or the other end doesn't belong to this cluster.
-    #[error("connecting to {address}")]
+    #[error("can't connect to {address}")]
     Handshake {
         /// The address.
         address: PeerAddress,

@@ -30,8 +30,8 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSou
             (Some(HandshakeFailure::NotValidNow), _) => {
                 "its certificate or this node's has expired or isn't valid yet, or a clock is wrong"
             }
-            (Some(HandshakeFailure::Untrusted), TrustSource::SharedSecret) => "it has another secret",
-            (Some(HandshakeFailure::Untrusted), TrustSource::Issued) => "it has another cluster's secret or CA",
+            (Some(HandshakeFailure::Untrusted), TrustSource::SharedSecret) => "it uses a different shared secret",
+            (Some(HandshakeFailure::Untrusted), TrustSource::Issued) => "it uses another cluster's secret or CA",
             (Some(HandshakeFailure::Busy), _) => "it has too many handshakes in progress",
             (None, _) => return Some(Other(format!("the handshake failed: {error}"))),
         },

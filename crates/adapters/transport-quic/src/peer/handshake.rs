@@ -41,7 +41,7 @@ pub(crate) struct LaneConnection {
 /// Why a dial failed.
 #[derive(Debug, Error)]
 pub(crate) enum DialError {
-    #[error("looking up the address")]
+    #[error("can't resolve the address")]
     Lookup(#[source] std::io::Error),
     #[error("the host name resolves to no address")]
     NoHost,
@@ -55,7 +55,7 @@ pub(crate) enum DialError {
     RefusedByPeer(Refusal),
     #[error("we refused the peer: {0}")]
     RefusedByUs(Refusal),
-    #[error("the process at the address has no identity yet")]
+    #[error("the process at the address has not been admitted to the cluster yet")]
     NotAdmitted,
     #[error("the address now belongs to a newer member")]
     AddressReused,

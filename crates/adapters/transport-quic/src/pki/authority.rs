@@ -51,7 +51,7 @@ pub enum IssueError {
         subject: ClusterId,
     },
     /// The key or the certificate couldn't be made or read.
-    #[error("certificate or key of cluster {cluster}")]
+    #[error("can't create or read the certificate or key of cluster {cluster}")]
     Certificate {
         /// The authority's cluster.
         cluster: ClusterId,

@@ -45,7 +45,7 @@ pub enum CredentialsError {
     #[error("invalid certificate name")]
     Subject(#[from] SubjectError),
     /// The certificate names another subject than its holder.
-    #[error("the certificate names {found}, not {expected}")]
+    #[error("the certificate was issued for {found}, not {expected}")]
     OtherSubject {
         /// The holder.
         expected: Box<Subject>,

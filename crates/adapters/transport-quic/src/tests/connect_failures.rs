@@ -30,7 +30,7 @@ async fn a_wrong_peer_is_described_until_the_right_one_connects() {
     let empty = cluster.start(peer(0, 1));
     let newer = start(QuicConfig { wire_versions: 9..=9, ..cluster.config(peer(2, 1)) });
     for (wrong, cause) in [
-        (&foreign, "it has another cluster's secret or CA".to_owned()),
+        (&foreign, "it uses another cluster's secret or CA".to_owned()),
         (&newer, "this node's release is too old for it: stop all members, and upgrade them together".to_owned()),
         (&empty, ConnectFailure::NotAdmitted.to_string()),
         (&three, format!("another node responds at {}", three.address())),
@@ -93,7 +93,7 @@ async fn a_probe_tells_who_responds_and_leaves_the_connection_alone() {
         assert_eq!(one.transport.probe(&node.address()).await, reached);
     }
     let foreign = Cluster::new().start(peer(2, 1));
-    let cause = ConnectFailure::Other("it has another cluster's secret or CA".to_owned());
+    let cause = ConnectFailure::Other("it uses another cluster's secret or CA".to_owned());
     assert_eq!(one.transport.probe(&foreign.address()).await, Probe::Failed(cause));
 
     one.expect(Incoming::Connected(peer(2, 1))).await;

@@ -122,7 +122,7 @@ enum MigrationError {
     OtherLog,
     #[error("the log migration failed without losing data: fix the cause, and start again")]
     Copy(#[source] Cause),
-    #[error("the log of group {group} has lost its end: keep the previous engine until the member has caught up")]
+    #[error("the log of group {group} lacks its last entries: keep the previous engine until the member catches up")]
     LostTail { group: GroupId },
     #[error("the copy of group {group} differs from the original")]
     Differs { group: GroupId },

@@ -41,7 +41,7 @@ impl Watermark {
     /// Refuses a log that has fewer writes than were acknowledged. All `found` writes must be durable.
     pub fn confirm(&mut self, found: u64) -> Result<(), OpenRefusal> {
         if found < self.writes {
-            let loss = format!("{} transactions were acknowledged, but only {found} are left", self.writes);
+            let loss = format!("{} transactions were acknowledged, but the log has only {found}", self.writes);
             return Err(OpenRefusal::Damaged(loss.into()));
         }
         // The member will rely on every write that it finds, acknowledged or not.

@@ -80,7 +80,7 @@ pub enum EncodeError {
         kind: FrameKind,
     },
     /// The header value couldn't be serialised.
-    #[error("serialising the header of a {kind} frame")]
+    #[error("can't serialise the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
         kind: FrameKind,
@@ -151,7 +151,7 @@ pub enum DecodeError {
         bytes: u64,
     },
     /// The header is not postcard of the expected type.
-    #[error("reading the header of a {kind} frame")]
+    #[error("can't decode the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
         kind: FrameKind,

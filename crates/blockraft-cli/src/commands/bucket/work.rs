@@ -110,7 +110,7 @@ impl BucketWork {
         match self {
             // After a takeover or a move, a completed detach also changes the reported prefix.
             Self::Detach if now.phase == BucketPhase::None => WorkState::Done,
-            _ if now.folder != begun.folder => WorkState::Ended("the cluster has another bucket now"),
+            _ if now.folder != begun.folder => WorkState::Ended("the cluster now uses a different bucket"),
             Self::Detach => match now.phase {
                 BucketPhase::Detaching => WorkState::UnderWay,
                 _ => WorkState::Ended("`blockraft bucket attach` has cancelled it"),

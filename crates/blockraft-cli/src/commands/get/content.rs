@@ -150,7 +150,7 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Comma
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
         RestoreError::Write { path, source } => CommandError::failed(attempt(path), source),
         RestoreError::OtherContent { path } => {
-            CommandError::failed(attempt(path), &io::Error::other("it has other content"))
+            CommandError::failed(attempt(path), &io::Error::other("the file exists with different content"))
                 .hint("replace it with --force")
         }
         RestoreError::OtherKind { path } => {

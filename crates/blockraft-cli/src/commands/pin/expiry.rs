@@ -77,7 +77,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
         _ => return Err("expected a duration such as 30d, a date such as 2030-01-31T12:00:00Z, or never".to_owned()),
     };
     if time <= now {
-        return Err("the time has passed, by this machine's clock; a date without an offset is in UTC".to_owned());
+        return Err("the expiry is in the past, by this machine's clock; a date without an offset is in UTC".to_owned());
     }
     let time = u64::try_from(time.as_millis()).ok().filter(|time| *time < YEAR_10000);
     time.map(|time| lifetime.map_or(Expiry::At(time), Expiry::After))

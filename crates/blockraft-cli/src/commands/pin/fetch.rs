@@ -65,7 +65,7 @@ pub(super) async fn add(
             SwarmError::Unfetched { .. } => CommandError::new(exit_of(&error), causes(&error)),
             error => CommandError::new(
                 Exit::Unknown,
-                format!("the fetch continues, but can't be followed: {}", causes(&error)),
+                format!("the fetch continues, but its progress can't be read: {}", causes(&error)),
             ),
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));

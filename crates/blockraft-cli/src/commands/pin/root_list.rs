@@ -18,7 +18,7 @@ pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
     }
     if bytes.len() as u64 > LIST_BYTES_MAX {
         return Err(
-            CommandError::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list")
+            CommandError::usage(format!("the CID list has more than {LIST_BYTES_MAX} bytes")).hint("split the list")
         );
     }
     let text = text::read(&bytes[..], LIST_BYTES_MAX)

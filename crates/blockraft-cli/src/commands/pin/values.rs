@@ -50,11 +50,11 @@ pub(super) fn warn_of_repeated_keys(flag: &str, meta: &[(String, String)], outpu
 pub(super) fn parse_meta(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some(("blockraft.expires", _)) => {
-            Err("this key sets an expiry only over HTTP; use --expires or `pin expire`".to_owned())
+            Err("this metadata key sets an expiry only over HTTP; use --expires or `pin expire`".to_owned())
         }
         None | Some(("", _)) => Err("metadata has the form KEY=VALUE".to_owned()),
         Some((key, value)) if key.len().max(value.len()) > LABEL_BYTES_MAX => {
-            Err(format!("a key or a value has at most {LABEL_BYTES_MAX} bytes"))
+            Err(format!("a metadata key or value is limited to {LABEL_BYTES_MAX} bytes"))
         }
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
     }

@@ -139,9 +139,9 @@ impl CatalogComparisonResult {
             Some(AuditFinding::Read { digest, faults }) => {
                 return Ok((format!("{:032x}", u128::from_be_bytes(digest)), faults));
             }
-            Some(AuditFinding::Missed) => "it was restarted or took a snapshot meanwhile; scrub again",
-            Some(AuditFinding::Unreadable) => "it can't read its catalog; see its log output",
-            _ => "it is down or far behind; scrub again once it has caught up",
+            Some(AuditFinding::Missed) => "the node was restarted or took a snapshot meanwhile; scrub again",
+            Some(AuditFinding::Unreadable) => "the node can't read its catalog; see its log output",
+            _ => "the node is down or far behind; scrub again once it has caught up",
         };
         Err(cause.to_owned())
     }

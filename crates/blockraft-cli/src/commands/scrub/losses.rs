@@ -144,7 +144,7 @@ impl LostBlocks {
         if self.steps <= STEPS_MAX {
             return Ok(());
         }
-        let message = format!("the search ended after {STEPS_MAX} blocks, pins and references");
+        let message = format!("the search stopped at its limit of {STEPS_MAX} blocks, pins and references");
         Err(CommandError::new(Exit::Failed, message))
     }
 }

@@ -59,7 +59,7 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusRespon
     let backup_lacks_keys = matches!(lacks_keys, Ok(Ok(true)));
     let differences = match compared {
         Ok(Ok(differences)) => differences,
-        Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
+        Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: repeat the command".to_owned()],
     };
     client.close().await;
     Ok(StatusResponses {

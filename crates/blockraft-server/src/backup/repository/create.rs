@@ -239,7 +239,8 @@ async fn read_dump(
         spool.push(&bytes)?;
     }
     import.finish().map_err(BackupError::InconsistentSource)?;
-    let state = state.ok_or_else(|| BackupError::InconsistentSource("the catalog dump has no state".into()))?;
+    let state =
+        state.ok_or_else(|| BackupError::InconsistentSource("the catalog dump lacks its state record".into()))?;
     Ok(Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 

@@ -20,7 +20,7 @@ pub enum BackupError {
     #[error("using a temporary file; set TMPDIR to a directory with free space")]
     Temporary(#[from] io::Error),
     /// The source failed.
-    #[error("reading the cluster")]
+    #[error("reading data from the cluster")]
     Source(#[source] ErrorSource),
     /// The restored data couldn't be written.
     #[error("writing the restored data")]
@@ -44,7 +44,9 @@ pub enum BackupError {
         oldest: String,
     },
     /// It can't be determined which backup is the newest.
-    #[error("specify a backup: they come from several clusters or bootstraps, or a clock or cluster was rolled back")]
+    #[error(
+        "specify a backup: the backups are of several clusters or bootstraps, or a clock or cluster was rolled back"
+    )]
     Ambiguous,
     /// The manifest or the catalog of a backup can't be read.
     #[error("backup {id} can't be read, since {key} is damaged or missing")]
@@ -83,7 +85,7 @@ pub enum BackupError {
         key: String,
     },
     /// The store holds the packs and checkpoints of a cluster.
-    #[error("this is the bucket of a cluster, which only that cluster may change: keep backups in another location")]
+    #[error("this is a cluster's own prefix, which only that cluster may change: keep backups in another location")]
     BucketOfCluster,
     /// The store holds no backups, but the checkpoints of several clusters or attachments.
     #[error("several cluster prefixes have checkpoints: specify one prefix")]
@@ -95,7 +97,7 @@ pub enum BackupError {
     #[error("the backups were replaced while they were checked; repeat the command")]
     Replaced,
     /// Another run holds a conflicting lock. A prune excludes all other writers.
-    #[error("another run was active {seconds} s ago, and holds the lock {key}")]
+    #[error("another backup command was active {seconds} s ago, and holds the lock {key}")]
     Locked {
         /// The lock.
         key: String,
@@ -103,7 +105,7 @@ pub enum BackupError {
         seconds: u64,
     },
     /// Another run presumed this run dead, and removed its lock.
-    #[error("another run broke the lock of this run; check the clocks of both machines, and repeat the command")]
+    #[error("another backup command broke this command's lock; check both clocks, and repeat the command")]
     LockLost,
     /// A new pack had different bytes when it was read back.
     #[error("{key} differs from what was just written: check the disks of the store")]

@@ -76,7 +76,7 @@ pub struct BatchBuilder {
 #[non_exhaustive]
 pub enum PushError {
     /// The batch is full: finish it and begin another with this command.
-    #[error("the batch is full")]
+    #[error("the command batch is full")]
     Full,
     /// The block is too long to be inlined in the log: make the bytes durable in the block store.
     #[error("a block of {bytes} bytes is too long for the log, which takes at most {bytes_max}")]
@@ -93,7 +93,7 @@ pub enum PushError {
         length: u32,
     },
     /// The length in the command differs from the length of the inlined bytes.
-    #[error("the put names a length of {length} bytes and carries {inline_bytes}")]
+    #[error("the put declares {length} bytes but contains {inline_bytes} bytes of inline data")]
     LengthMismatch {
         /// The length in the command.
         length: u32,
@@ -107,10 +107,10 @@ pub enum PushError {
 #[non_exhaustive]
 pub enum DecodeBatchError {
     /// The bytes are empty: even the version is missing.
-    #[error("the batch has zero length")]
+    #[error("the encoded command batch is empty")]
     Empty,
     /// This release does not read the version of the batch.
-    #[error("version {found} of batches is not supported, only versions up to {supported} are")]
+    #[error("command batch version {found} is not supported; the newest supported version is {supported}")]
     Version {
         /// The version of the batch.
         found: u8,
@@ -158,7 +158,7 @@ pub enum DecodeBatchError {
         source: LinksError,
     },
     /// A put has a length above the limit for blocks, or for inlined blocks.
-    #[error("command {number} of the batch names a block of {length} bytes")]
+    #[error("command {number} of the batch declares a block of {length} bytes, which is over the limit")]
     Length {
         /// The index of the command, from 0.
         number: u32,
@@ -166,7 +166,7 @@ pub enum DecodeBatchError {
         length: u32,
     },
     /// The bytes end before the last inlined block does, or continue after its end.
-    #[error("the commands name {named} bytes of inlined blocks and the batch holds {found}")]
+    #[error("the commands declare {named} bytes of inline blocks, but the batch contains {found} bytes")]
     Bodies {
         /// The total length of the inlined blocks, according to the commands.
         named: u64,

@@ -11,7 +11,7 @@ pub struct Names(Vec<Multihash>);
 
 /// More names than a command may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a command names at most {NAMES_MAX} blocks")]
+#[error("a command may refer to at most {NAMES_MAX} blocks")]
 pub struct TooManyNames;
 
 impl Names {

@@ -52,7 +52,7 @@ pub enum PayloadChange {
 #[non_exhaustive]
 pub enum ApplyError {
     /// The entry does not directly follow the last applied entry.
-    #[error("entry {found} does not come after {applied}, which was applied last")]
+    #[error("log entry {found} does not come after the last applied entry, {applied}")]
     OutOfOrder {
         /// The position of the entry.
         found: Position,
@@ -81,7 +81,7 @@ pub enum ApplyError {
         source: DecodeBatchError,
     },
     /// A row needed by the entry could not be read.
-    #[error("reading a row for entry {position}")]
+    #[error("reading the catalog to apply log entry {position}")]
     Row {
         /// The position of the entry.
         position: Position,
@@ -90,7 +90,7 @@ pub enum ApplyError {
         source: RowError,
     },
     /// The entries could not be written.
-    #[error("writing the changes of the entries up to {position}")]
+    #[error("writing the catalog changes of the log entries up to {position}")]
     Write {
         /// The last entry of the call.
         position: Position,

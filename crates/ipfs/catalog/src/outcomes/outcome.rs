@@ -79,10 +79,10 @@ pub enum Outcome {
 #[non_exhaustive]
 pub enum DecodeOutcomesError {
     /// The bytes are empty: even the version is missing.
-    #[error("the outcome list has zero length")]
+    #[error("the encoded list of command outcomes is empty")]
     Empty,
     /// This release does not read the version of the list.
-    #[error("version {found} of lists of outcomes is not supported, only versions up to {supported} are")]
+    #[error("outcome list version {found} is not supported; the newest supported version is {supported}")]
     Version {
         /// The version of the list.
         found: u8,
@@ -102,10 +102,10 @@ pub enum DecodeOutcomesError {
         found: usize,
     },
     /// A list with outcomes of gradual pins or references can't be read.
-    #[error("reading the outcomes of gradual pins or references")]
+    #[error("decoding the outcomes of incremental pin or reference commands")]
     Malformed,
     /// An outcome's number is unknown.
-    #[error("unknown outcome {found}")]
+    #[error("unknown command outcome code {found}")]
     Unknown {
         /// The number.
         found: u8,

@@ -13,7 +13,7 @@ pub struct Owner(String);
 
 /// The text can't be the name of an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the name of an owner has 1 to {OWNER_BYTES_MAX} of these characters: A-Z a-z 0-9 . _ - @")]
+#[error("the name of an owner must have 1 to {OWNER_BYTES_MAX} of these characters: A-Z a-z 0-9 . _ - @")]
 #[non_exhaustive]
 pub struct InvalidOwner;
 

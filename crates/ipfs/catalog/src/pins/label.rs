@@ -12,7 +12,7 @@ pub struct Label(String);
 
 /// The text is longer than a label may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a text of {bytes} bytes is too long for a label, which has at most {LABEL_BYTES_MAX}")]
+#[error("a name or metadata text of {bytes} bytes exceeds the limit of {LABEL_BYTES_MAX} bytes")]
 pub struct LabelTooLong {
     /// The length of the text in bytes.
     pub bytes: usize,

@@ -16,7 +16,7 @@ pub struct Notes(BTreeMap<Label, Label>);
 
 /// More notes than a pin may have, or longer notes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a pin has at most {NOTES_MAX} notes with {NOTES_BYTES_MAX} bytes in all")]
+#[error("a pin may have at most {NOTES_MAX} metadata entries, with {NOTES_BYTES_MAX} bytes in total")]
 pub struct TooManyNotes;
 
 impl Notes {

@@ -13,12 +13,12 @@ use crate::references::reference::ReferenceTarget;
 
 /// A record is too long for a CID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the record has more than {RECORD_BYTES_MAX} bytes")]
+#[error("the record to store in the reference exceeds {RECORD_BYTES_MAX} bytes")]
 pub struct RecordTooLong;
 
 /// A reference holds no such record, or the record of a newer release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the reference holds no record that this release can read")]
+#[error("the reference contains no inline record that this release can read")]
 pub struct ForeignRecord;
 
 impl ReferenceTarget {

@@ -21,7 +21,7 @@ use blockraft_table::table::{KeyRange, Pair, ReadError, View};
 #[non_exhaustive]
 pub enum RowError {
     /// A row is damaged.
-    #[error("the row of block {multihash} is damaged")]
+    #[error("the catalog record of block {multihash} is damaged")]
     Row {
         /// The block.
         multihash: Multihash,
@@ -39,7 +39,7 @@ pub enum RowError {
         source: DecodeRecordError,
     },
     /// The key of a row or a `BlockRefs` record contains no valid multihash.
-    #[error("a row's key is damaged")]
+    #[error("a key in the catalog's table is damaged")]
     Key {
         /// The reason.
         #[source]
@@ -56,14 +56,14 @@ pub enum RowError {
         source: DecodeRecordError,
     },
     /// The record of a gradual pin is damaged.
-    #[error("a record of a gradual pin is damaged")]
+    #[error("a catalog record of an incremental pin is damaged")]
     Pin {
         /// The reason.
         #[source]
         source: DecodeRecordError,
     },
     /// A record of the bucket is damaged.
-    #[error("a record of the bucket is damaged")]
+    #[error("a catalog record about the bucket is damaged")]
     Bucket {
         /// The reason.
         #[source]

@@ -14,7 +14,7 @@ use blockraft_table::table::ReadError;
 #[non_exhaustive]
 pub enum DecodeRecordError {
     /// The record is empty: even the version is missing.
-    #[error("the record has zero length")]
+    #[error("a catalog record is empty")]
     Empty,
     /// This release does not read the version of the record.
     #[error("version {found} of the catalog's records is not supported, only version {supported} is")]
@@ -38,7 +38,7 @@ pub enum DecodeRecordError {
         bytes: usize,
     },
     /// The key of a row does not end in a multihash.
-    #[error("a row key is not a valid multihash")]
+    #[error("a key in the catalog's table is not a valid multihash")]
     Key {
         /// The reason.
         #[source]
@@ -51,7 +51,7 @@ pub enum DecodeRecordError {
     #[error("corrupt import record")]
     Import,
     /// The record of a gradual pin contradicts itself, or its key is malformed.
-    #[error("corrupt gradual pin record")]
+    #[error("corrupt incremental pin record")]
     Pin,
     /// The record of a session contradicts itself, or its key is malformed.
     #[error("corrupt session record")]

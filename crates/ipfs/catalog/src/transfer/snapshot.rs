@@ -235,7 +235,7 @@ enum SnapshotImportState {
 #[non_exhaustive]
 pub enum SnapshotImportError {
     /// The rows are not in ascending order, or don't follow the previous rows.
-    #[error("rows of a snapshot are out of order")]
+    #[error("the catalog records of a snapshot are out of order")]
     OutOfOrder,
     /// The snapshot is incomplete, or the rows don't match the totals in the manifest.
     #[error("snapshot block count or sizes don't match: expected {expected} blocks, received {found}")]
@@ -253,14 +253,14 @@ pub enum SnapshotImportError {
         source: DecodeRecordError,
     },
     /// A record of gradual pins can't be decoded, or does not follow the previous records.
-    #[error("reading a snapshot's records of gradual pins")]
+    #[error("reading a snapshot's incremental pin records")]
     Pins {
         /// The reason.
         #[source]
         source: DecodeRecordError,
     },
     /// The snapshot has gradual pins, and some of their records are missing.
-    #[error("the snapshot is missing gradual pin records")]
+    #[error("the snapshot is missing incremental pin records")]
     PinTotals,
     /// A block's `BlockRefs` can't be decoded.
     #[error("reading a snapshot's link and pin records for block {multihash}")]
@@ -272,21 +272,21 @@ pub enum SnapshotImportError {
         source: DecodeRecordError,
     },
     /// The table couldn't be read.
-    #[error("looking for a snapshot's rows")]
+    #[error("looking up a snapshot's catalog records")]
     Read {
         /// The error of the table.
         #[source]
         source: ReadError,
     },
     /// The table couldn't be written. The member stops, as after any failed write.
-    #[error("writing a snapshot's rows")]
+    #[error("writing a snapshot's catalog records")]
     Write {
         /// The error of the table.
         #[source]
         source: WriteError,
     },
     /// The table couldn't be made durable. The member stops.
-    #[error("flushing a snapshot's rows")]
+    #[error("flushing a snapshot's catalog records")]
     Flush {
         /// The error of the table.
         #[source]
@@ -490,7 +490,7 @@ pub enum InstallError {
         index: LogIndex,
     },
     /// The catalog has already applied the last entry of the snapshot: installing it would roll the catalog back.
-    #[error("a snapshot of entry {found} does not come after {applied}, which was applied last")]
+    #[error("the snapshot at log entry {found} is not newer than the last applied entry, {applied}")]
     Backward {
         /// The last entry that the snapshot covers.
         found: Position,

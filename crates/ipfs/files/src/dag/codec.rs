@@ -13,13 +13,13 @@ use crate::dag::{dag_cbor, dag_jose, dag_json};
 #[non_exhaustive]
 pub enum DecodeBlockError {
     /// A codec outside of raw, dag-pb, dag-cbor, dag-json, dag-jose, cbor and json.
-    #[error("blocks of codec {codec} can't be read as values; read the block as bytes")]
+    #[error("blocks of codec {codec} can't be decoded as IPLD values; read the block as bytes")]
     UnknownCodec {
         /// The codec.
         codec: Codec,
     },
     /// Not a dag-pb node.
-    #[error("the block is no valid dag-pb")]
+    #[error("the block is not valid dag-pb")]
     DagPb(#[source] DecodePbError),
     /// A dag-pb link's name isn't valid UTF-8.
     #[error("the name of link {index} isn't UTF-8; read the block as bytes")]
@@ -28,7 +28,7 @@ pub enum DecodeBlockError {
         index: usize,
     },
     /// Not a value of the codec.
-    #[error("the block is no valid {codec}")]
+    #[error("the block is not valid {codec}")]
     Value {
         /// The codec.
         codec: Codec,
@@ -36,7 +36,7 @@ pub enum DecodeBlockError {
         source: DecodeValueError,
     },
     /// Neither a JWS nor a JWE.
-    #[error("the block is no valid dag-jose: the field {field:?} is missing, unknown or malformed")]
+    #[error("the block is not valid dag-jose: the field {field:?} is missing, unknown or malformed")]
     DagJose {
         /// The name of the field that doesn't fit.
         field: String,
@@ -57,7 +57,7 @@ pub enum EncodeBlockError {
     #[error("only a bytes value can be encoded as a raw block")]
     Raw,
     /// The value doesn't match the dag-pb schema.
-    #[error("a dag-pb block is made of Links, with Hash, Name and Tsize, and Data in bytes: {wrong} is something else")]
+    #[error("{wrong} doesn't fit the dag-pb schema, which has Links (with Hash, Name and Tsize) and Data (bytes)")]
     DagPb {
         /// The name of the part that doesn't fit.
         wrong: &'static str,

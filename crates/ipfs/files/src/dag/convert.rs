@@ -28,7 +28,7 @@ use crate::dag::value::{DEPTH_MAX, Map, Value};
 #[non_exhaustive]
 pub enum ConvertValueError {
     /// Lists and maps are nested more than [`DEPTH_MAX`] deep.
-    #[error("more than {DEPTH_MAX} lists and maps inside of each other")]
+    #[error("more than {DEPTH_MAX} levels of nested lists and maps")]
     TooDeep,
     /// A link with a digest, or inline bytes, too long for [`Ipld`].
     #[error("the link {link} has a digest of more than 64 bytes, which Ipld can't hold")]
@@ -37,7 +37,7 @@ pub enum ConvertValueError {
         link: String,
     },
     /// A link that breaks the specification of CIDs, such as by a codec number of 64 bits.
-    #[error("the link {link} is refused")]
+    #[error("the link {link} is not a valid or supported CID")]
     LinkRefused {
         /// The link's CID, as text.
         link: String,

@@ -52,7 +52,7 @@ pub enum DecodePbError {
         offset: usize,
     },
     /// A number above 64 bits.
-    #[error("byte {offset}: dag-pb number above 64 bits")]
+    #[error("byte {offset}: dag-pb varint exceeds 64 bits")]
     Varint {
         /// Offset of the number.
         offset: usize,
@@ -76,7 +76,7 @@ pub enum DecodePbError {
         offset: usize,
     },
     /// A link with a refused CID.
-    #[error("byte {offset}: CID of a dag-pb link refused")]
+    #[error("byte {offset}: invalid or unsupported CID in a dag-pb link")]
     Cid {
         /// Offset of the CID.
         offset: usize,

@@ -31,13 +31,13 @@ pub enum LinksError {
         codec: Codec,
     },
     /// Not a dag-pb node.
-    #[error("the block is no valid dag-pb")]
+    #[error("the block is not valid dag-pb")]
     DagPb(#[source] DecodePbError),
     /// Not a dag-cbor value.
-    #[error("the block is no valid dag-cbor")]
+    #[error("the block is not valid dag-cbor")]
     DagCbor(#[source] DecodeValueError),
     /// Not a dag-json value.
-    #[error("the block is no valid dag-json")]
+    #[error("the block is not valid dag-json")]
     DagJson(#[source] DecodeValueError),
     /// A link to a block that no store can hold.
     #[error("the block links to {cid}, which can't be verified here; pin the block directly")]
@@ -60,7 +60,7 @@ pub enum LinksError {
         bytes_max: usize,
     },
     /// A dag-jose block that isn't a dag-cbor value.
-    #[error("the block is no valid dag-jose")]
+    #[error("the block is not valid dag-jose")]
     DagJose(#[source] DecodeValueError),
 }
 

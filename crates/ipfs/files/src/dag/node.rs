@@ -21,13 +21,13 @@ pub struct UnixFsNode {
 #[non_exhaustive]
 pub enum ReadNodeError {
     /// The codec isn't dag-pb.
-    #[error("{cid} is no UnixFS node: codec {}", cid.codec())]
+    #[error("{cid} is not a UnixFS node: codec {}", cid.codec())]
     Codec {
         /// The block.
         cid: Cid,
     },
     /// The block isn't a dag-pb node.
-    #[error("{cid} is no dag-pb node")]
+    #[error("{cid} is not a dag-pb node")]
     DagPb {
         /// The block.
         cid: Cid,

@@ -68,13 +68,13 @@ pub struct UnixFsTime {
 #[non_exhaustive]
 pub enum DecodeUnixFsError {
     /// No protobuf message.
-    #[error("byte {offset}: no UnixFS message")]
+    #[error("byte {offset}: not a valid UnixFS message")]
     Malformed {
         /// Offset within the data.
         offset: usize,
     },
     /// A known field with another wire type.
-    #[error("byte {offset}: UnixFS field {number} of a wrong type")]
+    #[error("byte {offset}: UnixFS field {number} has the wrong wire type")]
     FieldType {
         /// Offset within the data.
         offset: usize,
@@ -82,10 +82,10 @@ pub enum DecodeUnixFsError {
         number: u64,
     },
     /// A message without a kind.
-    #[error("UnixFS message without a kind")]
+    #[error("the UnixFS message has no Type field")]
     NoKind,
     /// A kind outside of the specification.
-    #[error("unknown UnixFS kind {number}")]
+    #[error("unknown UnixFS type {number}")]
     UnknownKind {
         /// The kind's number.
         number: u64,

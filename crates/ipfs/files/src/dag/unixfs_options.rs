@@ -77,13 +77,13 @@ pub enum UnixFsOptionsError {
         text: String,
     },
     /// Too few or too many links in a node of a file.
-    #[error("option max-file-links is 2 to {FILE_LINKS_MAX}")]
+    #[error("option max-file-links must be from 2 to {FILE_LINKS_MAX}")]
     FileLinks,
     /// An identity CID can't be that long.
-    #[error("option inline-limit is at most {INLINE_BYTES_MAX} bytes")]
+    #[error("option inline-limit must be at most {INLINE_BYTES_MAX} bytes")]
     InlineBytes,
     /// A shard can't have that many buckets.
-    #[error("option max-hamt-fanout is a power of two from {FANOUT_MIN} to {FANOUT_MAX}")]
+    #[error("option max-hamt-fanout must be a power of two from {FANOUT_MIN} to {FANOUT_MAX}")]
     Fanout,
 }
 

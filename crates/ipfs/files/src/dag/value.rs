@@ -104,7 +104,7 @@ pub enum DecodeValueError {
         at: usize,
     },
     /// A link with a refused CID.
-    #[error("byte {at}: the link's CID is refused")]
+    #[error("byte {at}: the link's CID is invalid or unsupported")]
     Link {
         /// The offset.
         at: usize,
@@ -112,7 +112,7 @@ pub enum DecodeValueError {
         source: ParseCidError,
     },
     /// Lists and maps are nested more than [`DEPTH_MAX`] deep.
-    #[error("byte {at}: more than {DEPTH_MAX} lists and maps inside of each other")]
+    #[error("byte {at}: more than {DEPTH_MAX} levels of nested lists and maps")]
     TooDeep {
         /// The offset.
         at: usize,
@@ -130,7 +130,7 @@ pub enum DecodeValueError {
         name: String,
     },
     /// Bytes after the value.
-    #[error("byte {at}: the value ended, and more bytes follow")]
+    #[error("byte {at}: trailing bytes after the value")]
     Trailing {
         /// The offset of the first surplus byte.
         at: usize,

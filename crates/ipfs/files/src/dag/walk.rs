@@ -162,7 +162,7 @@ pub enum WalkError {
         source: LinksError,
     },
     /// A budget is spent.
-    #[error("{cid} is beyond the budget of {budget} {of}")]
+    #[error("the DAG traversal at {cid} exceeds the limit of {budget} {of}")]
     Budget {
         /// The first block beyond the budget.
         cid: Box<Cid>,
@@ -172,7 +172,9 @@ pub enum WalkError {
         budget: u64,
     },
     /// More links than the walk may remember.
-    #[error("more than {remembered_max} links to remember; walk smaller parts, or raise the limit")]
+    #[error(
+        "the DAG traversal must track more than {remembered_max} links; traverse smaller parts, or raise the limit"
+    )]
     Memory {
         /// The limit.
         remembered_max: usize,

@@ -86,13 +86,13 @@ pub enum RestoreError {
         source: io::Error,
     },
     /// [`resume`] found a file with other bytes or a link with another target, which is to be kept.
-    #[error("{} has other content", path.display())]
+    #[error("{} already exists with different content", path.display())]
     OtherContent {
         /// The entry.
         path: PathBuf,
     },
     /// [`resume`] found another kind of entry than the DAG has, such as a link instead of a directory.
-    #[error("{} has a different file type", path.display())]
+    #[error("{} already exists with a different file type", path.display())]
     OtherKind {
         /// The entry.
         path: PathBuf,

@@ -25,10 +25,10 @@ pub enum ParseMfsPathError {
     #[error("paths must start with a leading slash")]
     Relative,
     /// A name contains a NUL byte, which no file system allows.
-    #[error("a name can't hold the byte 0")]
+    #[error("a file name must not contain a zero byte")]
     Nul,
     /// The path is beyond the limits.
-    #[error("a path has at most {BYTES_MAX} bytes and {NAMES_MAX} names")]
+    #[error("a path may have at most {BYTES_MAX} bytes and {NAMES_MAX} segments")]
     TooLong,
 }
 

@@ -15,7 +15,7 @@ pub struct TrustedProxy {
 
 /// Text that is neither an IP address nor a CIDR range.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("a proxy is an IP address such as 127.0.0.1, or a CIDR range such as 10.0.0.0/8")]
+#[error("a proxy must be an IP address such as 127.0.0.1, or a CIDR range such as 10.0.0.0/8")]
 #[non_exhaustive]
 pub struct ParseTrustedProxyError;
 

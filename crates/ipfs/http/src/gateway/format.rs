@@ -131,11 +131,11 @@ impl CarFormat {
         };
         match parameter("car-version") {
             None | Some("1") => {}
-            Some(other) => return Err(bad("car-version", other, "the version is 1")),
+            Some(other) => return Err(bad("car-version", other, "the version must be 1")),
         }
         match parameter("car-order") {
             None | Some("dfs" | "unk") => {}
-            Some(other) => return Err(bad("car-order", other, "the order is dfs or unk")),
+            Some(other) => return Err(bad("car-order", other, "the order must be dfs or unk")),
         }
         let repeats = match parameter("car-dups") {
             None | Some("n") => CarRepeats::LeftOut,

@@ -188,7 +188,7 @@ impl<'a> RedirectRule<'a> {
                 rest = behind;
             }
             if to.len() > DESTINATION_BYTES_MAX {
-                return Err("TO becomes too long with this path");
+                return Err("the redirect target (TO) becomes too long for this path");
             }
         }
         to += rest;

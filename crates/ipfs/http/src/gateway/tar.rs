@@ -65,7 +65,7 @@ pub(crate) async fn tar(
 /// An entry that no archive of the gateway may hold.
 #[derive(Debug, Error)]
 enum ExcludedEntry {
-    #[error("an entry isn't served here")]
+    #[error("the archive would contain an entry that isn't served here")]
     Denied(DenylistMatch),
     #[error("more than {ENTRIES_MAX} entries in one archive; ask for smaller parts")]
     TooMany,

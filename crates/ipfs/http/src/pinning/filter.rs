@@ -69,12 +69,12 @@ impl PinListFilter {
                 "limit" => {
                     let limit = value.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
                     filter.limit = limit.ok_or_else(|| {
-                        PinningError::bad_request(format!("`limit` is a number from 1 to {LIMIT_MAX}"))
+                        PinningError::bad_request(format!("`limit` must be a number from 1 to {LIMIT_MAX}"))
                     })?;
                 }
                 "meta" => {
                     filter.meta = serde_json::from_str(&value).map_err(|_| {
-                        PinningError::bad_request("`meta` is a JSON object of strings, such as {\"app_id\":\"…\"}")
+                        PinningError::bad_request("`meta` must be a JSON object of strings, such as {\"app_id\":\"…\"}")
                     })?;
                 }
                 other => return Err(PinningError::bad_request(format!("there is no filter {other:?}"))),

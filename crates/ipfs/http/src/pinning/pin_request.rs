@@ -46,7 +46,7 @@ impl ParsedPinRequest {
         })?;
         let cid = parse_cid(&body.cid)?;
         let label = |what: &str, text: String| {
-            let refusal = format!("{what} has at most {LABEL_BYTES_MAX} bytes");
+            let refusal = format!("{what} may have at most {LABEL_BYTES_MAX} bytes");
             Label::new(text).map_err(|_| PinningError::bad_request(refusal))
         };
         let name = label("a name", body.name.unwrap_or_default())?;
@@ -104,7 +104,7 @@ fn refusal_of(error: PinRequestError, cid: &Cid) -> PinningError {
 /// The request for a fetch from these origins.
 fn request(origins: Option<Value>, node: &Node, caller: &Caller) -> Result<FetchRequest, PinningError> {
     let origins: Option<Vec<String>> = serde_json::from_value(origins.unwrap_or_default()).map_err(|_| {
-        PinningError::bad_request("`origins` is a list of addresses such as \"/ip4/192.0.2.7/tcp/4001/p2p/ID\"")
+        PinningError::bad_request("`origins` must be a list of addresses such as \"/ip4/192.0.2.7/tcp/4001/p2p/ID\"")
     })?;
     let request = request_of(caller).with_origins(node, &origins.unwrap_or_default());
     request.map_err(|error| PinningError::bad_request(format!("`origins`: {error}")))

@@ -166,7 +166,7 @@ impl AddOperation {
                 PartKind::Directory => {
                     if !part.into_bytes(BLANK_BYTES_MAX).await?.is_some_and(|content| content.trim_ascii().is_empty()) {
                         let shown = String::from_utf8_lossy(&path);
-                        let advice = "send each file as a part of its own, with its whole path";
+                        let advice = "send each file as a separate multipart part, with its full path";
                         return Err(RpcError::bad_request(format!(
                             "the part of directory {shown:?} has content: {advice}"
                         )));

@@ -29,12 +29,12 @@ impl PartCount {
 /// A path within the limits, without empty names and `.`.
 pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
     if path.len() > PATH_BYTES_MAX {
-        return Err(RpcError::bad_request(format!("a path of an upload has at most {PATH_BYTES_MAX} bytes")));
+        return Err(RpcError::bad_request(format!("a path in an upload may have at most {PATH_BYTES_MAX} bytes")));
     }
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")).collect();
     if names.contains(&&b".."[..]) || names.len() > DEPTH_MAX {
         let path = String::from_utf8_lossy(path);
-        return Err(RpcError::bad_request(format!("{path:?} can't be the path of an upload")));
+        return Err(RpcError::bad_request(format!("{path:?} is not a valid path in an upload")));
     }
     Ok(names.join(&b'/').into())
 }
@@ -46,7 +46,7 @@ pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> 
         return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
     }
     if tree.directory_path_bytes() > ALL_PATH_BYTES_MAX {
-        let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths of directories in one upload");
+        let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths for the directories in one upload");
         return Err(RpcError::bad_request(refusal));
     }
     Ok(())

@@ -26,7 +26,9 @@ pub(crate) fn tree_options(
     let raw_by_default = defaults.raw_leaves.unwrap_or(recipe.profile.cid_version == CidVersion::V1);
     let has_raw_leaves = query.flag("raw-leaves", raw_by_default && !has_metadata)?;
     if has_raw_leaves && has_metadata {
-        return Err(RpcError::bad_request("raw-leaves can't hold a mode or a modification time: leave the option out"));
+        return Err(RpcError::bad_request(
+            "raw-leaves can't store a mode or a modification time: leave the option out",
+        ));
     }
     recipe.profile.leaves = if has_raw_leaves { LeafFormat::Raw } else { LeafFormat::DagPb };
     let options =
@@ -84,19 +86,20 @@ fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
         text.parse()
     };
     let mode =
-        mode.map_err(|_| RpcError::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
+        mode.map_err(|_| RpcError::bad_request(format!("option mode must be a number such as 0644, not {text:?}")))?;
     Ok(GoMode(mode).posix())
 }
 
 /// Time 0 means no modification time.
 fn modified(query: &RpcQuery) -> Result<Option<UnixFsTime>, RpcError> {
     let text = query.text("mtime").unwrap_or("0");
-    let seconds =
-        text.parse().map_err(|_| RpcError::bad_request(format!("option mtime is seconds since 1970, not {text:?}")))?;
+    let seconds = text
+        .parse()
+        .map_err(|_| RpcError::bad_request(format!("option mtime must be seconds since 1970, not {text:?}")))?;
     match (seconds, u32::try_from(query.number("mtime-nsecs")?.unwrap_or(0))) {
         (0, Ok(0)) => Ok(None),
         (0, _) => Err(RpcError::bad_request("option mtime-nsecs needs the option mtime as well")),
         (_, Ok(nanoseconds @ ..1_000_000_000)) => Ok(Some(UnixFsTime { seconds, nanoseconds })),
-        _ => Err(RpcError::bad_request("option mtime-nsecs is at most 999999999")),
+        _ => Err(RpcError::bad_request("option mtime-nsecs must be at most 999999999")),
     }
 }

@@ -27,7 +27,9 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
     let path = query.argument()?;
     if path.starts_with("/ipns/") {
         let advice = "to publish its present value, use the output of `ipfs resolve`";
-        return Err(RpcError::bad_request(format!("a name can't follow another name, such as {path:?}; {advice}")));
+        return Err(RpcError::bad_request(format!(
+            "an IPNS name can't point to another name, such as {path:?}; {advice}"
+        )));
     }
     let name_text = NameText::of(query)?;
     let cid_text = call.cid_text()?;

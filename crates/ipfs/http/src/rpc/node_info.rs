@@ -28,7 +28,7 @@ pub(crate) fn id(call: &RpcCall) -> Result<Response, RpcError> {
     let own = status.as_ref().map_or_else(|| call.served.peer_id(), |status| status.id.clone());
     let status = status.unwrap_or_default();
     if let Some(peer) = call.query.arguments().find(|peer| !peer.is_empty() && *peer != own) {
-        return Err(RpcError::bad_request(format!("a node knows only its own id, and not the peer {peer:?}")));
+        return Err(RpcError::bad_request(format!("this node can report only its own id, not that of peer {peer:?}")));
     }
     Ok(json(&json!({
         "ID": own,

@@ -14,7 +14,7 @@ use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {
     let name = name.unwrap_or_default();
     if name.len() > LABEL_BYTES_MAX {
-        return Err(RpcError::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
+        return Err(RpcError::bad_request(format!("a pin's name may have at most {LABEL_BYTES_MAX} bytes")));
     }
     if [MFS_PIN, DENYLIST_PIN].contains(&name) {
         return Err(RpcError::bad_request(format!("the name {name:?} is reserved; use another")));

@@ -67,7 +67,7 @@ impl RpcQuery {
     /// A boolean option. A name without a value means true.
     pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, RpcError> {
         let Some(text) = self.text(name) else { return Ok(default) };
-        truth(text).ok_or_else(|| RpcError::bad_request(format!("option {name} is true or false, not {text:?}")))
+        truth(text).ok_or_else(|| RpcError::bad_request(format!("option {name} must be true or false, not {text:?}")))
     }
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, RpcError> {

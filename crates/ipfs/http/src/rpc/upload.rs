@@ -184,7 +184,7 @@ impl Stream for BodyChunks {
         let Poll::Ready(Some(Ok(piece))) = next else { return next };
         self.has_given = true;
         if self.unread.fetch_add(piece.len(), Ordering::Relaxed) > UNREAD_BYTES_MAX {
-            return Poll::Ready(Some(Err(io::Error::other("the headers of a part are too long"))));
+            return Poll::Ready(Some(Err(io::Error::other("the headers of a multipart part are too long"))));
         }
         Poll::Ready(Some(Ok(piece)))
     }

@@ -78,10 +78,10 @@ pub enum RecoverError {
     #[error("reading the log")]
     ReadLog(#[source] ReadError),
     /// The inlined blocks of the log couldn't be stored.
-    #[error("storing blocks of the log")]
+    #[error("storing the blocks that are inlined in log entries")]
     StoreBlocks(#[source] WriteError),
     /// The log couldn't be reset to the catalog's position.
-    #[error("resetting the log to the catalog")]
+    #[error("resetting the log to the catalog's last applied entry")]
     Reconcile(#[source] ReconcileError),
     /// Log and catalog don't match, and the node couldn't start afterwards either. The log is unchanged.
     #[error("the log and the catalog are inconsistent")]

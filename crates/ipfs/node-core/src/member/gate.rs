@@ -218,7 +218,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
         let body = self.bodies.decode(body);
         if body.requests().is_none() {
-            return Admission::Refuse(GateRefusal::Never("the body is not a batch of commands"));
+            return Admission::Refuse(GateRefusal::Never("the log entry's body is not a valid command batch"));
         }
         if !body.is_true() {
             return Admission::Refuse(GateRefusal::Never("an inlined block doesn't match its multihash"));
@@ -363,7 +363,7 @@ fn snapshot_of(manifest: SnapshotManifest) -> Snapshot {
 
 fn refusal(reason: ProposalRefusal) -> GateRefusal {
     match reason {
-        ProposalRefusal::Full => GateRefusal::Later("too many proposals wait for their payloads"),
+        ProposalRefusal::Full => GateRefusal::Later("too many proposals are waiting for their payloads"),
         ProposalRefusal::NotHeld => GateRefusal::Later("timed out fetching a payload"),
         ProposalRefusal::StoreFull => GateRefusal::NoSpace,
         ProposalRefusal::Poisoned => GateRefusal::Later("the block store no longer accepts writes"),

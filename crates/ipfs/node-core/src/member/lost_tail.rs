@@ -18,7 +18,7 @@ use crate::member::config::NodeConfig;
 pub enum LostTailError {
     /// Term and vote were rolled back too: the node may have voted without knowing for whom.
     #[error(
-        "node {node} has applied entry {applied}, and its log knows of no term after {term}: term and vote are lost, and \
+        "node {node} has applied entry {applied}, but its log has no term after {term}: term and vote are lost, and \
          the node must not vote; nothing was changed: replace it by a new node"
     )]
     TermLost {
@@ -31,7 +31,7 @@ pub enum LostTailError {
     },
     /// The other voters can't form a quorum that knows the lost entries.
     #[error(
-        "node {node} had acknowledged its log up to at least entry {lost}, only {left} is left of it, and as far as it knows \
+        "node {node} had acknowledged its log up to at least entry {lost}, but the log now ends at {left}, and as far as it knows \
          the other voters have no quorum to restore the rest; nothing was changed"
     )]
     NoQuorum {

@@ -154,7 +154,7 @@ pub fn sent_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> Sna
 #[non_exhaustive]
 pub enum ChunkError {
     /// The rows can't be read.
-    #[error("reading a chunk's rows")]
+    #[error("reading the catalog records of a snapshot chunk")]
     Rows(#[from] DecodeRowsError),
     /// The sessions, the imports or the block refs of a row can't be decoded.
     #[error("reading a snapshot chunk's links, pins, sessions or imports")]

@@ -84,7 +84,7 @@ pub enum StartError {
     #[error("opening the catalog")]
     Catalog(#[source] OpenError),
     /// The installation of a snapshot, interrupted by a crash, couldn't be finished.
-    #[error("resetting the log to the catalog")]
+    #[error("resetting the log to the catalog's last applied entry")]
     Reconcile(#[source] ReconcileError),
     /// The log's threads couldn't be started.
     #[error("starting the log's threads")]

@@ -82,7 +82,7 @@ impl WriteError {
 impl From<ForeignOutcome> for WriteError {
     /// The outcome belongs to another command, so the outcome of the requested command is unknown.
     fn from(_: ForeignOutcome) -> Self {
-        Self::Unknown { reason: "the response has the outcome of another command" }
+        Self::Unknown { reason: "the response contains the outcome of a different command" }
     }
 }
 

@@ -11,10 +11,10 @@ use futures::{TryStreamExt, future};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     /// The bytes are wrong.
-    #[error("the object is damaged")]
+    #[error("the object in the bucket is damaged")]
     Damaged,
     /// A newer release wrote the object.
-    #[error("the object has the format of a newer release")]
+    #[error("the object in the bucket has the format of a newer release")]
     Newer,
 }
 

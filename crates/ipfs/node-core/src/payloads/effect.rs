@@ -238,7 +238,7 @@ pub enum PutFailure {
 #[non_exhaustive]
 pub enum ProposalRefusal {
     /// Too many proposals are waiting.
-    #[error("too many proposals wait for their payloads")]
+    #[error("too many proposals are waiting for their payloads")]
     Full,
     /// The payloads did not arrive in time.
     #[error("timed out fetching the payload")]

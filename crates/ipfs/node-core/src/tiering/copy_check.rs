@@ -52,7 +52,7 @@ pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(
         Err(ColdError::TakenOver { key }) => {
             let (_, marker) = key.split_once('/').unwrap_or_default();
             return Err(ColdError::Local(format!(
-                "another cluster holds the copy: use another prefix, or see `blockraft backup undo-takeover --help` ({marker})"
+                "another cluster owns the copied bucket prefix: use another prefix, or see `blockraft backup undo-takeover --help` ({marker})"
             )));
         }
         Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),

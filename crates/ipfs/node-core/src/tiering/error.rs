@@ -53,7 +53,7 @@ pub enum ColdError {
     Local(String),
     /// Another cluster has marked the prefix as its own.
     #[error(
-        "another cluster has taken over the prefix: stop one permanently. Its marker is {key}. To keep this one, \
+        "another cluster has taken over the prefix: stop one cluster permanently. Its marker is {key}. To keep this one, \
          see `blockraft backup undo-takeover --help`"
     )]
     TakenOver {
@@ -67,7 +67,7 @@ pub enum ColdError {
         prefix: String,
     },
     /// The copy for a move is incomplete or outdated.
-    #[error("the copy lacks {key}, or has only a part of it")]
+    #[error("the copy lacks {key}, or that object is incomplete")]
     NotCopied {
         /// The first such object.
         key: String,

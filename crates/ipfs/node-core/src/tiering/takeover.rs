@@ -81,7 +81,9 @@ impl BucketPrefix {
     pub async fn undo_takeover(&self, takeover_wait: TakeoverWait, accepts_loss: bool) -> Result<(), ColdError> {
         let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
         let holders = self.names(HOLDERS).await?;
-        let Some(holder) = holders.first() else { return refusal("no takeover holds this prefix: check the address") };
+        let Some(holder) = holders.first() else {
+            return refusal("no takeover is recorded for this bucket prefix: check the address");
+        };
         let Some(epoch) = epoch_of(holder).filter(|_| holders.len() == 1) else {
             return refusal("several clusters or an unknown one claim this prefix: use `blockraft backup restore`");
         };

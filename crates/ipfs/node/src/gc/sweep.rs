@@ -22,7 +22,7 @@ pub struct GcPage {
 #[non_exhaustive]
 pub enum CollectError {
     /// An import is open that may need any block. Try again later.
-    #[error("an import is open that may need any block: nothing is collected until it has ended")]
+    #[error("an open import may need any block: garbage collection is paused until the import has ended")]
     Held,
     /// GC is paused while a large pin is still acquiring its blocks, which may have no other protection.
     /// [`Node::gc_pause`](crate::Node::gc_pause) names the pin.

@@ -30,7 +30,7 @@ pub(crate) struct StagedDag {
 }
 
 #[derive(Debug, Error)]
-#[error("the change is too large for one command")]
+#[error("the MFS change is too large for one command")]
 struct OverBudget;
 
 impl<'a> StagingAccess<'a> {

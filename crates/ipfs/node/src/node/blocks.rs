@@ -440,7 +440,7 @@ pub(crate) async fn driven<T: Send + 'static>(
 }
 
 pub(crate) const fn foreign_outcome() -> WriteError {
-    WriteError::Unknown { reason: "the response has the outcome of another command" }
+    WriteError::Unknown { reason: "the response contains the outcome of a different command" }
 }
 
 /// The maximum number of request ids that one call's puts take at once: a small part of a session's limit.

@@ -382,7 +382,7 @@ impl Node {
                 return Ok(());
             }
         }
-        Err(WriteError::Unknown { reason: "other comparisons of the catalogs began at the same time" })
+        Err(WriteError::Unknown { reason: "other catalog comparisons started at the same time" })
     }
 
     /// The latest comparison of the members' catalogs, according to this node's catalog. Needs no quorum.

@@ -258,7 +258,7 @@ impl Node {
         let id = edit
             .id
             .as_deref()
-            .map(|id| parse_id(id).ok_or_else(|| invalid("a pin id has the form 123.0")))
+            .map(|id| parse_id(id).ok_or_else(|| invalid("a pin id must have the form 123.0")))
             .transpose()?;
         let pins = PinSet { owner: owner.cloned(), ..self.pin_set() };
         let NewPin { root, mode, name, is_exact, .. } = pins.existing(root, options, id).await?;

@@ -217,7 +217,7 @@ impl Node {
             let failure = match timeout(self.shared.request_timeout / 2, check).await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(ColdError::Unmarked { key })) => format!("{key} is missing"),
-                Ok(Err(ColdError::TakenOver { .. })) => "another cluster holds the copy".to_owned(),
+                Ok(Err(ColdError::TakenOver { .. })) => "another cluster owns the copied bucket prefix".to_owned(),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "the request timed out".to_owned(),
             };

@@ -19,10 +19,10 @@ use crate::read_response::Written;
 #[non_exhaustive]
 pub enum LinkError {
     /// The block is absent: put it first.
-    #[error("the block isn't here, so its links weren't recorded")]
+    #[error("the block isn't stored, so its links weren't recorded")]
     Absent,
     /// The block has links under [as many](blockraft_catalog::block_refs::CODECS_MAX) other codecs as allowed.
-    #[error("the block's links are known under too many other codecs")]
+    #[error("the block's links are already recorded for too many other codecs")]
     TooManyCodecs,
     /// The write isn't known to have happened.
     #[error(transparent)]
@@ -99,7 +99,7 @@ pub enum PinError {
     #[error("the owner's quota is too small for the pin: {QUOTA_ADVICE}")]
     OverQuota,
     /// The owner doesn't exist.
-    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
+    #[error("the owner doesn't exist: create it with `blockraft owner set`")]
     OwnerAbsent,
     /// The name is reserved, or would share the pin of an owner without that right.
     #[error(
@@ -117,13 +117,14 @@ impl PinError {
 
     /// Converts an error for a request whose first command is already committed. The leader may complete the pin later.
     pub(crate) fn after_first_step(self) -> Self {
-        const BUCKET: &str = "the request started, and resumes once the bucket works: run `blockraft bucket status`";
+        const BUCKET: &str =
+            "the pin request started, and resumes once the bucket works: run `blockraft bucket status`";
         match self {
             Self::Read(ReadError::Bucket { .. }) | Self::Write(WriteError::Unknown { reason: BUCKET }) => {
                 WriteError::Unknown { reason: BUCKET }.into()
             }
             Self::Write(_) | Self::Read(_) => {
-                WriteError::Unknown { reason: "the request started, but its next step failed" }.into()
+                WriteError::Unknown { reason: "the pin request started, but its next step failed" }.into()
             }
             other => other,
         }

@@ -37,7 +37,7 @@ pub enum PinRequestError {
     #[error("the key {PIN_REQUEST_NOTE} of `meta` is reserved; use another")]
     KeyTaken,
     /// The metadata is too large.
-    #[error("`meta` has at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in all")]
+    #[error("`meta` may have at most {NOTES_MAX} keys, and {NOTES_BYTES_MAX} bytes in total")]
     TooMuchMeta,
     /// This existing pin has the same root and name, but different metadata.
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]

@@ -22,7 +22,7 @@ pub enum ReadError {
     },
     /// The block exists, but this node has no good copy yet, and couldn't get one in time. Ask again, or ask another
     /// node.
-    #[error("block {multihash} exists, but no good copy could be had in time")]
+    #[error("block {multihash} exists, but no intact copy could be fetched in time")]
     NoCopy {
         /// The block.
         multihash: Multihash,

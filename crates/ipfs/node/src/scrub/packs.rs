@@ -69,7 +69,8 @@ impl PackCheck {
 
     /// The latest failure of the bucket.
     pub(crate) fn failure(&self) -> ReadError {
-        let forgotten = || ReadError::Storage { what: "the bucket failed during the pass; scrub again".to_owned() };
+        let forgotten =
+            || ReadError::Storage { what: "the bucket failed during the scrub pass; scrub again".to_owned() };
         self.failure.lock().clone().unwrap_or_else(forgotten)
     }
 }

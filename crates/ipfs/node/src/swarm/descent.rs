@@ -110,7 +110,7 @@ impl RunningFetch<'_> {
         }
         if PinRoot::any(dag_node).is_placeholder() {
             return Err(FetchOutcome::Failed(
-                "the bytes inside the root's CID were collected: order the pin again".to_owned(),
+                "the inline data of the root's identity CID was garbage collected: request the pin again".to_owned(),
             ));
         }
         self.check_allowed(&cid)?;

@@ -25,7 +25,13 @@ impl FetchCleaner {
     /// Checks a page of jobs and a page of notes. Returns whether any records may be left.
     pub(crate) async fn clean_up(&mut self, node: &Node) -> bool {
         for (pin, job) in self.stall_detector.look(node).await {
-            job.fail(node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
+            job.fail(
+                node,
+                pin,
+                "no member fetches from the IPFS network: set swarm_fetch = true in blockraft.toml",
+                &[],
+            )
+            .await;
         }
         sweep_notes(node, &mut self.after).await;
         for prefix in [JOBS, NOTES] {

@@ -80,7 +80,9 @@ impl FetchRequest {
         for origin in origins {
             let usable = swarm.usable_origin(origin).map_err(|error| FetchError::Origin { reason: error.message })?;
             if usable.len() > ORIGIN_BYTES_MAX {
-                return Err(FetchError::Origin { reason: format!("an origin has at most {ORIGIN_BYTES_MAX} bytes") });
+                return Err(FetchError::Origin {
+                    reason: format!("an origin may have at most {ORIGIN_BYTES_MAX} bytes"),
+                });
             }
             if !self.origins.contains(&usable) && !self.surplus.contains(&usable) {
                 let list = if self.origins.len() < ORIGINS_MAX { &mut self.origins } else { &mut self.surplus };

@@ -156,7 +156,7 @@ impl Publishing {
     /// The lifetime is below a minute, a time is over ten years, or the sequence number is too high to be incremented.
     pub fn check(&self) -> Result<(), SwarmError> {
         if self.sequence.is_some_and(|sequence| sequence > 1 << 62) {
-            return Err(SwarmErrorKind::Invalid.because("the sequence number of a record is 2^62 at most"));
+            return Err(SwarmErrorKind::Invalid.because("the sequence number of an IPNS record must be at most 2^62"));
         }
         let least = Duration::from_secs(60);
         let most = Duration::from_secs(10 * 366 * 86_400);
@@ -164,7 +164,7 @@ impl Publishing {
             return Ok(());
         }
         Err(SwarmErrorKind::Invalid
-            .because("the lifetime of a record is a minute to ten years, and its TTL ten years at most"))
+            .because("an IPNS record's lifetime must be a minute to ten years, and its TTL at most ten years"))
     }
 }
 

@@ -18,7 +18,7 @@ pub enum BucketError {
         address: String,
     },
     /// The address is longer than 255 bytes.
-    #[error("the address of a bucket has at most 255 bytes: choose a shorter prefix")]
+    #[error("the address of a bucket may have at most 255 bytes: choose a shorter prefix")]
     LongAddress,
     /// A member can't use the bucket. The bucket isn't attached.
     #[error("node {node} can't use the bucket: {failure}")]

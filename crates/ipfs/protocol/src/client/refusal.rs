@@ -121,7 +121,7 @@ impl fmt::Display for RetryElsewhereReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoLeader => "no leader is reachable from the node",
-            Self::NoQuorum => "no quorum confirmed in time",
+            Self::NoQuorum => "no quorum confirmed the request in time",
             Self::Behind => "the node is too far behind",
             Self::Stopping => "the node is stopping, or accepts no writes for a reason that `blockraft status` shows",
             Self::Unreadable => "the node's copy of the block can't be read",
@@ -151,7 +151,7 @@ impl fmt::Display for GiveUpReason {
             Self::Version { supported } => {
                 write!(f, "the request's version is not supported, only version {supported} is")
             }
-            Self::Forbidden => f.write_str("the client may not ask this"),
+            Self::Forbidden => f.write_str("the client is not authorized to send this request"),
             Self::SessionExpired => f.write_str("the session has expired"),
         }
     }

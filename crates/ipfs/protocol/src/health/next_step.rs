@@ -327,7 +327,7 @@ impl NextStep {
             ),
             Self::RecoverWithout(nodes) => write!(
                 f,
-                "The forced recovery of {} was undone, and the other voters are no majority. Stop all members, and \
+                "The forced recovery of {} was undone, and the other voters are not a majority. Stop all members, and \
                  begin a forced recovery of another one with `blockraft recover --data DIR`",
                 listed(nodes)
             ),

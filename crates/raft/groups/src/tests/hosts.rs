@@ -200,7 +200,10 @@ async fn wrong_input_is_refused_with_advice_and_leaves_no_trace() {
     host.remove_host(HostId(2));
     host.add_host(HostId(3), "b:7000").unwrap();
 
-    assert!(format!("{:?}", start(root.path()).await.unwrap_err()).ends_with("a running host or member uses it"));
+    assert!(
+        format!("{:?}", start(root.path()).await.unwrap_err())
+            .ends_with("a running host or member uses this directory")
+    );
     let other_id = host.group("a", NodeId(2)).await.unwrap().start(member(1, 1)).await.unwrap_err();
     assert!(other_id.to_string().contains("use one id for both"), "{other_id}");
 }

@@ -78,7 +78,7 @@ async fn a_peer_that_never_greets_is_not_shown_even_without_a_policy() {
     theirs.send(NodeId(1), "old".into()).unwrap();
     assert_eq!(events(&*ours, 10_000).await, []);
     assert!(ours.send(NodeId(2), "frame".into()).is_err());
-    assert_eq!(ours.connect_failure(NodeId(2)).as_deref(), Some("it is connected, but sends no greeting"));
+    assert_eq!(ours.connect_failure(NodeId(2)).as_deref(), Some("it is connected, but sends no handshake message"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -32,7 +32,10 @@ pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io
         let (key, holds) = item?;
         let is_ascending = last.replace(key.clone()).is_none_or(|last| last < key);
         if !is_ascending || holds.is_empty() {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "the snapshot's holds are empty or not sorted"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "the snapshot's block holds are empty or not sorted",
+            ));
         }
         Ok((key.as_bytes().to_vec(), encode(&holds)?))
     })

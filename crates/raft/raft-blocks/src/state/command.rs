@@ -115,7 +115,7 @@ impl<'de, C: Deserialize<'de>, S: CidStore> Visitor<'de> for Reader<C, S> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Self::Value, A::Error> {
-        let short = || A::Error::custom("the command is cut short");
+        let short = || A::Error::custom("the command is truncated");
         let format = fields.next_element()?.ok_or_else(short)?;
         let cid = fields.next_element()?.ok_or_else(short)?;
         let bytes = fields.next_element()?.ok_or_else(short)?;

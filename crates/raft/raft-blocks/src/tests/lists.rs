@@ -167,7 +167,10 @@ pub(super) async fn a_failed_read_of_the_list_stops_the_member_instead_of_hiding
     group.compact().await;
     pass(100).await;
     group.table(1).unwrap().inject(Fault::Read);
-    assert_says(&soon(group[1].read(|blocks| blocks.has(&cid(0)))).await.unwrap_err(), "the block list failed");
+    assert_says(
+        &soon(group[1].read(|blocks| blocks.has(&cid(0)))).await.unwrap_err(),
+        "can't read or write the block list",
+    );
     group.start(1).await;
     assert!(group[1].read(|blocks| blocks.has(&cid(0))).await.unwrap());
 }

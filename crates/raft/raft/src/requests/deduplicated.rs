@@ -228,7 +228,7 @@ impl<A: App> Database for Deduplicated<A> {
         rows.sort_unstable_by_key(|(key, _)| *key);
         if !rows.iter().map(|(key, _)| *key).eq(first..next) {
             return Err(io::Error::other(
-                "the request table doesn't match the position: `RequestTable::store` must write and delete in the \
+                "the request table doesn't match the applied position: `RequestTable::store` must write and delete in the \
                  transaction of `Database::commit`; fix it and replace this member",
             ));
         }

@@ -68,7 +68,7 @@ impl fmt::Display for BackupFile {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("it changed while it was read")]
+#[error("the backup file changed while it was read")]
 pub(crate) struct FileChangedError;
 
 /// Chunks are identified by their offset.

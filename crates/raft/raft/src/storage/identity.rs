@@ -43,7 +43,7 @@ impl Identity {
                 Err(lost("the log has lost its last entries"))
             }
             Some(Self { genesis: None, .. }) | None if has_taken_part => {
-                Err(lost("the file `identity` is missing or old"))
+                Err(lost("the file `identity` is missing or outdated"))
             }
             Some(stored) => Ok(stored),
             None => new.store(FIRST_FORMAT.into(), files).map(|()| new).map_err(failed(format!("writing to {files}"))),

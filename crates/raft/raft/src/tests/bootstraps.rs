@@ -118,9 +118,13 @@ async fn a_detected_wipe_survives_restarts_even_if_the_second_group_has_grown() 
             group.crash(4).await;
         }
         group.reconnect(1);
-        assert_error(&group.stopped(1).await, ErrorKind::DataLost, "other data");
+        assert_error(&group.stopped(1).await, ErrorKind::DataLost, "different data directory");
         group.isolate(1);
-        assert_error(&group.start_with(1, Builder::bootstrap).await.unwrap_err(), ErrorKind::DataLost, "other data");
+        assert_error(
+            &group.start_with(1, Builder::bootstrap).await.unwrap_err(),
+            ErrorKind::DataLost,
+            "different data directory",
+        );
         group.write(2, 1).await;
         group.check().await;
     }

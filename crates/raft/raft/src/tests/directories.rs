@@ -111,7 +111,11 @@ async fn a_wiped_initial_member_that_lists_only_itself_waits_for_its_former_peer
         pass(4_000).await;
         network.reconnect(NodeId(1), NodeId(2));
     };
-    assert_error(&tokio::join!(disk.start(&mut group, 1), redial).0.unwrap_err(), ErrorKind::DataLost, "other data");
+    assert_error(
+        &tokio::join!(disk.start(&mut group, 1), redial).0.unwrap_err(),
+        ErrorKind::DataLost,
+        "different data directory",
+    );
 }
 
 #[tokio::test]

@@ -50,7 +50,7 @@ async fn a_wiped_initial_member_that_lists_only_itself_harms_no_peer_and_stops_o
     group.start(1).await.unwrap();
     group[1].read(|_| ()).await.unwrap();
     group.reconnect(1);
-    assert_error(&group.stopped(1).await, ErrorKind::DataLost, "other data");
+    assert_error(&group.stopped(1).await, ErrorKind::DataLost, "different data directory");
     group.write(2, 1).await;
     group.check().await;
 }

@@ -137,7 +137,7 @@ fn a_restore_replaces_the_request_table_and_a_start_detects_lost_rows() {
     restored(Deduplicated::new(Counter::on(&disk)), &bytes(&other)).unwrap().commit(b"").unwrap();
     assert_eq!(bytes(&open(&disk).unwrap()), bytes(&other));
     disk.lock().requests.clear();
-    assert!(open(&disk).unwrap_err().to_string().contains("doesn't match the position"));
+    assert!(open(&disk).unwrap_err().to_string().contains("doesn't match the applied position"));
 }
 
 #[test]

@@ -193,7 +193,7 @@ const OUTAGES: &[&str] = &[
     "no up-to-date response",
     "not done within",
     "no node was available",
-    "no good copy could be had in time",
+    "no intact copy could be fetched in time",
     "is away",
     "is not available",
     "is stopping",

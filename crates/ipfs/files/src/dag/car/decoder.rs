@@ -150,14 +150,14 @@ pub enum CarProblem {
         inside: CarPart,
     },
     /// A length is too large, or isn't in the shortest varint form.
-    #[error("no valid length of {of}; the file is damaged or no CAR file")]
+    #[error("no valid length of {of}; the file is damaged or not a CAR file")]
     Length {
         /// The part with the length.
         of: CarPart,
     },
     /// A header over the limit.
     #[error(
-        "a header of {bytes} bytes, over the limit of {bytes_max}; the file is no CAR file, or has to name fewer roots"
+        "a header of {bytes} bytes, over the limit of {bytes_max}; the file is not a CAR file, or has too many roots"
     )]
     HeaderTooLong {
         /// The announced length.
@@ -166,10 +166,10 @@ pub enum CarProblem {
         bytes_max: usize,
     },
     /// A header that isn't dag-cbor.
-    #[error("the header can't be read; the file is damaged or no CAR file")]
+    #[error("the header can't be read; the file is damaged or not a CAR file")]
     Header(#[source] DecodeValueError),
     /// A header without a version or roots.
-    #[error("the header lacks {lacking}; the file is damaged or no CAR file")]
+    #[error("the header lacks {lacking}; the file is damaged or not a CAR file")]
     HeaderLacks {
         /// The missing part.
         lacking: &'static str,
@@ -212,7 +212,7 @@ pub enum CarProblem {
     #[error("unread items remain; read all items before finishing")]
     Unread,
     /// A section's CID is rejected.
-    #[error("the section's CID is refused; leave the block out, or name the block with a common hash function")]
+    #[error("the section's CID is invalid or unsupported; leave the block out, or use a common hash function for it")]
     Cid(#[source] ParseCidError),
 }
 

@@ -61,7 +61,7 @@ pub enum ReadDirectoryError {
     #[error(transparent)]
     Node(#[from] ReadNodeError),
     /// A file, symlink or other kind.
-    #[error("{cid} is no directory: {kind:?}")]
+    #[error("{cid} is not a directory: {kind:?}")]
     Kind {
         /// The block.
         cid: Cid,
@@ -69,7 +69,7 @@ pub enum ReadDirectoryError {
         kind: UnixFsKind,
     },
     /// A shard with entries in wrong buckets, or with parameters unknown to IPFS.
-    #[error("{cid} breaks the rules of sharded directories")]
+    #[error("{cid} is not a valid HAMT shard of a directory")]
     Shard {
         /// The block.
         cid: Cid,

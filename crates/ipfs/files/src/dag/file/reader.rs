@@ -73,7 +73,7 @@ pub enum ReadFileError {
     #[error(transparent)]
     Node(#[from] ReadNodeError),
     /// A directory, symlink or other kind.
-    #[error("{cid} is no file: {kind:?}")]
+    #[error("{cid} is not a file: {kind:?}")]
     Kind {
         /// The block.
         cid: Cid,
@@ -103,7 +103,7 @@ pub enum ReadFileError {
         cid: Cid,
     },
     /// Deeper than [`DEPTH_MAX`], or more links at a time than [`LINKS_MAX`].
-    #[error("{cid} is beyond the limits of a file: {DEPTH_MAX} levels, {LINKS_MAX} open links")]
+    #[error("{cid} exceeds the limits of a file's DAG: {DEPTH_MAX} levels, {LINKS_MAX} pending links")]
     TooLarge {
         /// The block.
         cid: Cid,

@@ -36,13 +36,13 @@ pub struct ContentPath {
 #[non_exhaustive]
 pub enum ParsePathError {
     /// Neither a CID nor a known form of path or address.
-    #[error("neither /ipfs/CID/…, CID/…, ipfs://CID/… nor the address of a gateway")]
+    #[error("expected /ipfs/CID/…, CID/…, ipfs://CID/… or a gateway URL")]
     Form,
     /// A mutable name (IPNS, DNSLink). Resolving it needs the network.
     #[error("mutable names (/ipns/…) are not supported")]
     Mutable,
     /// The root isn't a CID.
-    #[error("{text:?} is no CID")]
+    #[error("{text:?} is not a CID")]
     Cid {
         /// The text where the CID should be.
         text: String,
@@ -59,7 +59,7 @@ pub enum ParsePathError {
     #[error("the path leads above its root")]
     AboveRoot,
     /// A name with a zero byte.
-    #[error("zero byte in a name")]
+    #[error("a path segment contains a zero byte")]
     Nul,
 }
 

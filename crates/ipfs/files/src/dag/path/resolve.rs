@@ -63,7 +63,7 @@ pub enum ResolveError {
         source: Box<ReadDirectoryError>,
     },
     /// A name below a block of another codec, such as dag-cbor.
-    #[error("can't look for {:?} in {cid}: no paths through {}", String::from_utf8_lossy(name), cid.codec())]
+    #[error("can't look for {:?} in {cid}: paths can't be resolved through codec {}", String::from_utf8_lossy(name), cid.codec())]
     Codec {
         /// The block.
         cid: Box<Cid>,

@@ -69,7 +69,7 @@ pub(crate) async fn mv(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 pub(crate) async fn chcid(call: RpcCall) -> Result<Response, RpcError> {
-    let required = || RpcError::bad_request("name the new kind of CID with the option cid-version or hash");
+    let required = || RpcError::bad_request("specify the new CID format with the option cid-version or hash");
     apply(&call, Change::SetCidFormat(path_or_root(&call.query)?, naming(&call.query)?.ok_or_else(required)?)).await
 }
 
@@ -82,12 +82,16 @@ pub(crate) async fn chmod(call: RpcCall) -> Result<Response, RpcError> {
 
 pub(crate) async fn touch(call: RpcCall) -> Result<Response, RpcError> {
     let seconds = call.query.text("mtime").map(str::parse::<i64>).transpose();
-    let seconds = seconds.map_err(|_| RpcError::bad_request("option mtime is a number of seconds since 1970"))?;
+    let seconds = seconds.map_err(|_| RpcError::bad_request("option mtime must be a number of seconds since 1970"))?;
     let nanoseconds = u32::try_from(call.query.number("mtime-nsecs")?.unwrap_or(0)).ok();
     let time = match (seconds.filter(|seconds| *seconds != 0), nanoseconds) {
         (None, Some(0)) => now(),
         (Some(seconds), Some(nanoseconds @ ..1_000_000_000)) => UnixFsTime { seconds, nanoseconds },
-        _ => return Err(RpcError::bad_request("option mtime-nsecs is below 1000000000, and needs the option mtime")),
+        _ => {
+            return Err(RpcError::bad_request(
+                "option mtime-nsecs must be below 1000000000, and needs the option mtime",
+            ));
+        }
     };
     apply(&call, Change::SetTime(path_at(&call.query, 0)?, time)).await
 }
