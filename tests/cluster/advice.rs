@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
-use blockraft_protocol::health::{HealthState, NextStep};
+use blockraft_protocol::health::{HealthState, RecommendedAction};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, StoreFault, virtual_time};
@@ -16,7 +16,7 @@ use crate::bucket::cold;
 use crate::bucket_space::checkpoint;
 
 /// Waits until the node's verdict has this step. Without a step, the cluster must be healthy.
-async fn advises(node: &Node, step: Option<NextStep>) {
+async fn advises(node: &Node, step: Option<RecommendedAction>) {
     let mut polls = interval(Duration::from_millis(200));
     let mut said = String::new();
     let waiting = async {
@@ -33,7 +33,7 @@ async fn advises(node: &Node, step: Option<NextStep>) {
     assert_eq!(state.ok().map(|state| state == HealthState::Healthy), Some(step.is_none()), "{step:?}: {said}");
 }
 
-async fn all_advise(cluster: &Cluster, step: Option<NextStep>) {
+async fn all_advise(cluster: &Cluster, step: Option<RecommendedAction>) {
     for node in cluster.running() {
         advises(node, step.clone()).await;
     }
@@ -44,8 +44,8 @@ async fn ends_healthy(cluster: Cluster) {
     cluster.stop().await;
 }
 
-const fn start(node: NodeId) -> NextStep {
-    NextStep::Start { node, may_have_moved: false }
+const fn start(node: NodeId) -> RecommendedAction {
+    RecommendedAction::Start { node, may_have_moved: false }
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -82,7 +82,7 @@ async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
     for id in down {
         cluster.crash(id).await;
     }
-    all_advise(&cluster, Some(NextStep::StartVoters(down.to_vec()))).await;
+    all_advise(&cluster, Some(RecommendedAction::StartVoters(down.to_vec()))).await;
     cluster.restart(down[0]).await;
     all_advise(&cluster, Some(start(down[1]))).await;
     cluster.restart(down[1]).await;
@@ -98,7 +98,7 @@ async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
         all_advise(&cluster, None).await;
         cluster.member(follower).store.set(fault);
         put_all(leader, [0]).await;
-        let step = if fault == StoreFault::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
+        let step = if fault == StoreFault::Full { RecommendedAction::FreeSpace } else { RecommendedAction::CheckDisk };
         all_advise(&cluster, Some(step(follower))).await;
         cluster.member(follower).store.set(StoreFault::None);
         ends_healthy(cluster).await;
@@ -114,7 +114,7 @@ async fn a_lost_block_is_added_again() {
     cluster.level().await;
     assert!(cluster.ids().all(|id| cluster.member(id).blocks.damage(&name)));
     node.get(name, Consistency::Local).await.expect_err("no copy is intact");
-    all_advise(&cluster, Some(NextStep::AddLostContent)).await;
+    all_advise(&cluster, Some(RecommendedAction::AddLostContent)).await;
     put_all(node, [0]).await;
     ends_healthy(cluster).await;
 }
@@ -126,7 +126,7 @@ async fn a_wrong_clock_is_corrected() {
     let wrong = cluster.follower().await;
     let true_time = || SimulatedProcess::current().expect("time is virtual").wall_clock();
     cluster.member(wrong).set_wall_clock(true_time() + Duration::from_hours(1));
-    advises(leader, Some(NextStep::SetClock(wrong))).await;
+    advises(leader, Some(RecommendedAction::SetClock(wrong))).await;
     cluster.member(wrong).set_wall_clock(true_time());
     ends_healthy(cluster).await;
 }
@@ -135,14 +135,14 @@ async fn a_wrong_clock_is_corrected() {
 async fn a_failing_bucket_is_fixed_and_a_replaced_cluster_is_given_up() {
     let cluster = cold(Cluster::start(3).await, 8).await;
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
-    all_advise(&cluster, Some(NextStep::FixBucket)).await;
+    all_advise(&cluster, Some(RecommendedAction::FixBucket)).await;
     cluster.bucket.set(cluster.ids(), None);
     all_advise(&cluster, None).await;
 
     let marker = cluster.bucket.objects_in("/cluster").into_keys().next().expect("the prefix has a marker");
     cluster.bucket.objects.put(&marker.replace("/cluster", "/holders/other"), "bytes".into()).await.unwrap();
     cluster.bucket.objects.delete(&marker).await.unwrap();
-    all_advise(&cluster, Some(NextStep::UseSuccessor)).await;
+    all_advise(&cluster, Some(RecommendedAction::UseSuccessor)).await;
     cluster.stop().await;
 }
 
@@ -154,12 +154,12 @@ async fn a_lost_majority_is_recovered_and_the_bucket_adopted() {
     for id in lost {
         cluster.crash(id).await;
     }
-    all_advise(&cluster, Some(NextStep::StartVoters(lost.to_vec()))).await;
+    all_advise(&cluster, Some(RecommendedAction::StartVoters(lost.to_vec()))).await;
     cluster.crash(survivor).await;
     cluster.recover_alone(survivor).await;
     cluster.restart(survivor).await;
     checkpoint(cluster.node(survivor)).await;
-    all_advise(&cluster, Some(NextStep::AdoptBucket)).await;
+    all_advise(&cluster, Some(RecommendedAction::AdoptBucket)).await;
     cluster.node(survivor).bucket(BucketOperation::Adopt).await.expect("the survivor leads");
     ends_healthy(cluster).await;
 }

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{BlockStore, Lookup};
 use blockraft_node::{
-    BucketError, BucketOperation, BucketPhase, Consistency, MembersError, MembersObstacle, Outcome, ReadError,
+    BucketError, BucketOperation, BucketPhase, Consistency, MemberChangeBlocker, MembersError, Outcome, ReadError,
 };
 use blockraft_objects::ObjectStore;
 use blockraft_protocol::client::{DumpOperation, DumpResult};
@@ -163,7 +163,9 @@ async fn a_lagging_member_and_a_new_one_take_only_the_catalog_and_the_unpacked_b
     cluster.level().await;
     assert_eq!(cluster.member(new).blocks.count().await.unwrap(), 5);
     let refusal = cluster.node(leader).promote_member(new).await.unwrap_err();
-    assert!(matches!(refusal, MembersError::NotYet { reason: MembersObstacle::NoBucket { node }, .. } if node == new));
+    assert!(
+        matches!(refusal, MembersError::NotYet { reason: MemberChangeBlocker::NoBucket { node }, .. } if node == new)
+    );
     cluster.bucket.set(cluster.ids(), None);
     cluster.node(leader).promote_member(new).await.unwrap();
     for id in [lagging, new] {
@@ -228,7 +230,7 @@ async fn a_detachment_waits_for_space_and_leaves_every_block_on_every_member() {
     assert!(cluster.member(full).blocks.damage(block(199).multihash()));
     cluster.member(full).store.set(StoreFault::Full);
     node.bucket(BucketOperation::Detach).await.unwrap();
-    let lacks_space = |member: &blockraft_node::BucketMember| {
+    let lacks_space = |member: &blockraft_node::MemberBucketStatus| {
         member.node == full && member.trouble.as_ref().is_some_and(|failure| failure.contains("not enough space"))
     };
     let status = until(node, "the full member says so", |status| status.members.iter().any(lacks_space)).await;

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Catalog, Label, Reserved, Table};
+use blockraft_catalog::{Catalog, Label, ReservedReferenceKind, Table};
 use blockraft_node::{BucketError, BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
 use blockraft_tests::bucket::{Fault, attach, block, put_all, read_all, until};
@@ -63,7 +63,7 @@ async fn assert_refuses_writes(node: &Node) {
 
 /// Waits until the node reads the cluster's record as `is_set`.
 async fn until_recorded(node: &Node, is_set: bool) {
-    let name = Label::new(Reserved::Replaced.prefix()).expect("the name fits into a label");
+    let name = Label::new(ReservedReferenceKind::Replaced.prefix()).expect("the name fits into a label");
     let read = || node.reference(name.clone(), Consistency::Linearizable);
     blockraft_tests::until(async || read().await.is_ok_and(|found| found.value.is_some() == is_set)).await;
 }

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, BlockStore, HashCode, Multihash};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, NodeConfig, Outcome};
-use blockraft_node_core::payloads::ExchangeConfig;
+use blockraft_node_core::payloads::PayloadExchangeConfig;
 use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]
@@ -36,7 +36,7 @@ async fn a_deleted_block_is_absent_everywhere_until_it_is_put_again() {
 fn eager(config: &mut NodeConfig) {
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, bytes_max: 100_000, ..CompactionPolicy::default() };
-    let mut exchange = ExchangeConfig::for_ticks_of(10);
+    let mut exchange = PayloadExchangeConfig::for_ticks_of(10);
     exchange.put_ticks_max = 50;
     exchange.push_ticks_max = 20;
     exchange.grace_ticks = 100;
@@ -112,7 +112,8 @@ async fn a_block_put_again_while_its_bytes_are_given_back_keeps_them() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_small_block_can_be_deleted_and_put_again_for_ever() {
     let cluster = Cluster::start_tuned(1, |config| {
-        config.exchange = Some(ExchangeConfig { inline_bytes_max: 4_000, ..ExchangeConfig::for_ticks_of(10) });
+        config.exchange =
+            Some(PayloadExchangeConfig { inline_bytes_max: 4_000, ..PayloadExchangeConfig::for_ticks_of(10) });
     })
     .await;
     let node = cluster.running().next().expect("it runs");

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node::{Consistency, MembersError, MembersObstacle, Node, NotProposedReason, WriteError};
+use blockraft_node::{Consistency, MemberChangeBlocker, MembersError, Node, NotProposedReason, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
@@ -53,7 +53,7 @@ async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_although_th
         for result in [present, deleted].into_iter().chain(many) {
             assert_eq!(result, Err(WriteError::NotProposed { within: Duration::ZERO, reason, leader: None }));
         }
-        assert!(matches!(changed, Err(MembersError::NotYet { reason: MembersObstacle::Superseded { .. }, .. })));
+        assert!(matches!(changed, Err(MembersError::NotYet { reason: MemberChangeBlocker::Superseded { .. }, .. })));
         assert!(read.expect_err("no read index").to_string().contains("this node was removed"));
         assert!(others_put.is_err() && others_read.is_err(), "{others_put:?}, {others_read:?}");
 

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Consistency, MembersError, MembersOutcome, MembershipStatus, Node, NodeConfig, StartError};
+use blockraft_node::{Consistency, MemberChangeOutcome, MembersError, MembershipStatus, Node, NodeConfig, StartError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, TEST_TIMEOUT, eventually, virtual_time};
 use blockraft_transport::{Incoming, Peer, Transport};
 use blockraft_types::frames::raft::{self, RaftMessage};
-use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote};
+use blockraft_types::message::{CampaignId, CampaignReason, ElectionPhase, RequestVote};
 use blockraft_types::{
-    BootNonce, ChangeRefusal, GroupId, Incarnation, LogIndex, Membership, MembershipChange, Message, NodeId, Position,
-    Term,
+    BootNonce, GroupId, Incarnation, LogIndex, Membership, MembershipChange, MembershipChangeRefusal, Message, NodeId,
+    Position, Term,
 };
 use futures::FutureExt;
 
@@ -70,10 +70,10 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
         let id = cluster.join().await;
         let newcomer = cluster.newcomer(id);
         let asked = cluster.node(NodeId(2));
-        assert_eq!(asked.add_member(newcomer.clone()).await, Ok(MembersOutcome::Changed));
-        assert_eq!(asked.promote_member(id).await, Ok(MembersOutcome::Changed));
-        assert_eq!(asked.add_member(newcomer).await, Ok(MembersOutcome::AlreadySo));
-        assert_eq!(cluster.node(NodeId(3)).promote_member(id).await, Ok(MembersOutcome::AlreadySo));
+        assert_eq!(asked.add_member(newcomer.clone()).await, Ok(MemberChangeOutcome::Changed));
+        assert_eq!(asked.promote_member(id).await, Ok(MemberChangeOutcome::Changed));
+        assert_eq!(asked.add_member(newcomer).await, Ok(MemberChangeOutcome::AlreadySo));
+        assert_eq!(cluster.node(NodeId(3)).promote_member(id).await, Ok(MemberChangeOutcome::AlreadySo));
     }
     agree(&cluster, &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]).await;
 
@@ -84,7 +84,7 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
         cluster.node(NodeId(1)).is_leader().then_some(())
     })
     .await;
-    assert_eq!(cluster.node(NodeId(4)).remove_member(NodeId(1)).await, Ok(MembersOutcome::Changed));
+    assert_eq!(cluster.node(NodeId(4)).remove_member(NodeId(1)).await, Ok(MemberChangeOutcome::Changed));
     agree(&cluster, &[1, 2, 3, 4, 5], &[2, 3, 4, 5]).await;
     assert!(!cluster.node(NodeId(1)).is_leader(), "who was removed leads nobody");
 
@@ -93,7 +93,7 @@ async fn under_load_two_nodes_come_the_leader_goes_and_a_dead_node_is_replaced_b
     let id = cluster.join().await;
     let asked = cluster.node(NodeId(3));
     asked.add_member(cluster.newcomer(id)).await.expect("a majority lives");
-    assert_eq!(asked.replace_member(NodeId(5), id).await, Ok(MembersOutcome::Changed));
+    assert_eq!(asked.replace_member(NodeId(5), id).await, Ok(MemberChangeOutcome::Changed));
     agree(&cluster, &[2, 3, 4, 6], &[2, 3, 4, 6]).await;
 
     stop.store(true, Ordering::Relaxed);
@@ -164,7 +164,7 @@ async fn a_removed_node_learns_of_it_and_never_starts_again_under_its_id() {
     let refused = cluster.try_restart(gone).await;
     assert!(matches!(refused, Err(StartError::Removed { node, .. }) if node == gone), "{refused:?}");
     let again = cluster.newcomer(gone);
-    let refusal = ChangeRefusal::IdUsed { node: gone, next: NodeId(4) };
+    let refusal = MembershipChangeRefusal::IdUsed { node: gone, next: NodeId(4) };
     assert_eq!(cluster.node(asked).add_member(again).await, Err(MembersError::Refused(refusal)));
     cluster.stop().await;
 }
@@ -187,7 +187,7 @@ async fn a_wiped_node_is_refused_under_its_old_id_and_has_no_vote() {
     let term = cluster.node(asked).current_term();
     let request = RequestVote {
         term: Term(term.0 + 5),
-        ballot: Ballot::Vote,
+        ballot: ElectionPhase::Vote,
         campaign: CampaignId(1),
         reason: CampaignReason::Transfer,
         last: Position { term: Term(term.0 + 4), index: LogIndex(1_000) },
@@ -258,11 +258,11 @@ async fn a_change_that_cannot_be_committed_is_given_up_when_asked_and_asking_aga
     }
 
     let given_up = node.change_members(MembershipChange::Revert).await;
-    assert_eq!(given_up, Ok(MembersOutcome::Changed));
+    assert_eq!(given_up, Ok(MemberChangeOutcome::Changed));
     let membership = settled(node).expect("no change is under way");
     assert_eq!((voters(&membership), membership.learners.len()), (vec![1], 1), "it stays a learner");
-    assert_eq!(node.change_members(MembershipChange::Revert).await, Ok(MembersOutcome::AlreadySo));
+    assert_eq!(node.change_members(MembershipChange::Revert).await, Ok(MemberChangeOutcome::AlreadySo));
     cluster.network().heal(id, NodeId(1));
-    assert_eq!(node.promote_member(id).await, Ok(MembersOutcome::Changed), "it can be begun again");
+    assert_eq!(node.promote_member(id).await, Ok(MemberChangeOutcome::Changed), "it can be begun again");
     cluster.stop().await;
 }

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
 use blockraft_catalog::{Label, MFS_PIN, ReferenceChange, ReferenceTarget};
 use blockraft_files::mfs::{Change, CopySource, MfsStat, WriteOptions};
-use blockraft_files::{AccessError, BlockAccess, cat};
+use blockraft_files::{BlockAccess, BlockAccessError, cat};
 use blockraft_node::{Consistency, Node, PinOptions};
 use blockraft_tests::{Cluster, TEST_TIMEOUT, settle, virtual_time};
 use futures::TryStreamExt;
@@ -15,17 +15,17 @@ struct Blocks<'a>(&'a Node);
 
 #[async_trait]
 impl BlockAccess for Blocks<'_> {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let written = self.0.put_many_once(blocks).await;
         Ok(written.into_iter().map(|written| written.map(|_| PutOutcome::Created).expect("put")).collect())
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let found = self.0.get_many(names.to_vec(), Consistency::Linearizable).await.expect("read").value;
         Ok(found.into_iter().map(|found| found.expect("read")).collect())
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         Ok(self.0.has_many(names, Consistency::Linearizable).await.expect("read").value)
     }
 }
@@ -44,7 +44,7 @@ async fn write_byte(node: &Node, offset: u8) {
 async fn write_byte_quickly(node: &Node, offset: u8) {
     let (path, mut options) = ("/shared/f".parse().expect("a path"), WriteOptions::default());
     (options.offset, options.create, options.parents) = (offset.into(), true, true);
-    let mfs = node.folders().sharing_commits(true);
+    let mfs = node.mfs().sharing_commits(true);
     mfs.write(&Blocks(node), path, options, vec![offset + 1].into()).await.expect("written");
 }
 
@@ -53,7 +53,7 @@ async fn copy_pinning_first(node: &Node, name: u8) {
     let from =
         CopySource::Content(MfsStat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
     let copy = Change::Copy { from, to: format!("/{name}").parse().expect("a path"), parents: false, force: false };
-    node.folders().change(&Blocks(node), &copy).await.expect("copied");
+    node.mfs().change(&Blocks(node), &copy).await.expect("copied");
 }
 
 async fn pins(node: &Node) -> usize {

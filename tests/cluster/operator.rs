@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_protocol::health::{
-    ClusterObservations, HealthState, HealthVerdict, NextStep, NoReport, NodeObservation,
+    ClusterObservations, HealthState, HealthVerdict, MissingReportReason, NodeObservation, RecommendedAction,
 };
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, settle, virtual_time};
@@ -232,7 +232,7 @@ impl Operator {
         for id in self.cluster.ids() {
             let report = match self.running(id) {
                 Some(node) => Ok(node.report().await),
-                None => Err(NoReport::Unreachable(None)),
+                None => Err(MissingReportReason::Unreachable(None)),
             };
             seen.members.push(NodeObservation::new(id, report));
         }
@@ -240,43 +240,43 @@ impl Operator {
     }
 
     /// Knows which disks are lost and whether the recovery was a mistake, but not the bad state.
-    async fn take(&mut self, step: NextStep) {
+    async fn take(&mut self, step: RecommendedAction) {
         match step {
-            NextStep::Start { node, .. } if self.lost.contains(&node) => self.replace(node).await,
-            NextStep::Start { node, .. } => self.start(&[node]).await,
-            NextStep::StartVoters(nodes) if nodes.iter().all(|node| self.lost.contains(node)) => {
+            RecommendedAction::Start { node, .. } if self.lost.contains(&node) => self.replace(node).await,
+            RecommendedAction::Start { node, .. } => self.start(&[node]).await,
+            RecommendedAction::StartVoters(nodes) if nodes.iter().all(|node| self.lost.contains(node)) => {
                 self.recover_first().await;
             }
-            NextStep::StartVoters(nodes) => self.start(&nodes).await,
-            NextStep::StartCluster => self.start(&self.initial_members.clone()).await,
-            NextStep::StopRemoved { nodes, by } => match (by, self.after_undo.take()) {
+            RecommendedAction::StartVoters(nodes) => self.start(&nodes).await,
+            RecommendedAction::StartCluster => self.start(&self.initial_members.clone()).await,
+            RecommendedAction::StopRemoved { nodes, by } => match (by, self.after_undo.take()) {
                 (Some(by), Some(event)) => self.undo(&nodes, by, event).await,
                 _ => self.stop(&nodes).await,
             },
-            NextStep::LiftFences { nodes, by } => {
+            RecommendedAction::LiftFences { nodes, by } => {
                 self.wipe(&[by]).await;
                 self.lift_fences(&nodes, by).await;
             }
-            NextStep::ReplaceDisk { node, .. } => {
+            RecommendedAction::ReplaceDisk { node, .. } => {
                 self.wipe(&[node]).await;
                 self.replace(node).await;
             }
-            NextStep::RecoverWithout(nodes) => {
+            RecommendedAction::RecoverWithout(nodes) => {
                 let initial_members = self.initial_members.clone();
                 let survivor = *initial_members.iter().find(|node| !nodes.contains(node)).expect("a voter is left");
                 self.stop(&initial_members).await;
                 self.cluster.recover_alone(survivor).await;
                 self.start(&[survivor]).await;
             }
-            NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => {
+            RecommendedAction::FreeSpace(node) | RecommendedAction::CheckDisk(node) => {
                 self.cluster.member(node).store.set(StoreFault::None);
             }
-            NextStep::SetClock(node) => self.cluster.member(node).set_wall_clock(true_time()),
-            NextStep::FixBucket => {
+            RecommendedAction::SetClock(node) => self.cluster.member(node).set_wall_clock(true_time()),
+            RecommendedAction::FixBucket => {
                 self.cluster.bucket.set(self.cluster.ids(), None);
                 delete_named_objects(&self.cluster, self.kept().next().expect("a member runs")).await;
             }
-            NextStep::AdoptBucket => {
+            RecommendedAction::AdoptBucket => {
                 let node = self.kept().next().expect("a member runs");
                 node.bucket(BucketOperation::Adopt).await.expect("the old members are stopped");
             }

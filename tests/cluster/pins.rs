@@ -81,7 +81,7 @@ fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
-    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(10);
     exchange.chunk_rows_max = 100;
     config.exchange = Some(exchange);
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
-use blockraft_node_core::payloads::ExchangeConfig;
+use blockraft_node_core::payloads::PayloadExchangeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;
 use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, until, virtual_time};
@@ -204,7 +204,8 @@ async fn small_blocks_that_are_put_one_after_the_other_are_stored_together() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied() {
     let cluster = Cluster::start_tuned(1, |config| {
-        config.exchange = Some(ExchangeConfig { inline_bytes_max: 4_000, ..ExchangeConfig::for_ticks_of(10) });
+        config.exchange =
+            Some(PayloadExchangeConfig { inline_bytes_max: 4_000, ..PayloadExchangeConfig::for_ticks_of(10) });
     })
     .await;
     let node = cluster.running().next().expect("it runs");

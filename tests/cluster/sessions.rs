@@ -3,10 +3,10 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, Session, WriteError, Written};
-use blockraft_node_core::payloads::ExchangeConfig;
+use blockraft_node_core::payloads::PayloadExchangeConfig;
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
-use blockraft_types::{NodeId, RequestId, RequestSequencer, Sequence};
+use blockraft_types::{NodeId, RequestId, RequestSequencer, SessionSequenceNumber};
 use futures::future::{BoxFuture, Either, join, join_all, select};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -23,7 +23,7 @@ async fn open(node: &Node) -> RequestSequencer {
     RequestSequencer::new(node.open_session().await.expect("a healthy cluster opens sessions"))
 }
 
-fn begin(sequencer: &mut RequestSequencer) -> (Sequence, RequestId) {
+fn begin(sequencer: &mut RequestSequencer) -> (SessionSequenceNumber, RequestId) {
     let sequence = sequencer.begin(1).expect("few are unanswered");
     (sequence, sequencer.request_id(sequence))
 }
@@ -54,10 +54,10 @@ async fn a_small_block_is_put_again_before_any_store_has_it() {
     let cluster = Cluster::start_tuned(3, |config| {
         calm(config);
         let endless = u64::MAX;
-        config.exchange = Some(ExchangeConfig {
+        config.exchange = Some(PayloadExchangeConfig {
             stall_ticks: endless,
             proposal_ticks_max: endless,
-            ..ExchangeConfig::for_ticks_of(10)
+            ..PayloadExchangeConfig::for_ticks_of(10)
         });
     })
     .await;

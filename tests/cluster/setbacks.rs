@@ -4,7 +4,7 @@ use core::ops::Range;
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_node::NodeConfig;
-use blockraft_node_core::payloads::ExchangeConfig;
+use blockraft_node_core::payloads::PayloadExchangeConfig;
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, eventually, virtual_time};
@@ -14,7 +14,7 @@ use futures::executor::block_on;
 /// Short waits and small chunks. The log is never compacted for its size.
 fn brisk(config: &mut NodeConfig) {
     calm(config);
-    let mut exchange = ExchangeConfig::for_ticks_of(10);
+    let mut exchange = PayloadExchangeConfig::for_ticks_of(10);
     exchange.put_ticks_max = 300;
     exchange.push_ticks_max = 100;
     exchange.evict_ticks_min = 50;

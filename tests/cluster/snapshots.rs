@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig};
-use blockraft_node_core::payloads::ExchangeConfig;
+use blockraft_node_core::payloads::PayloadExchangeConfig;
 use blockraft_tests::tuning::{calm, settle_timeout};
 use blockraft_tests::{Cluster, StoreFault, TEST_TIMEOUT, WATCHDOG, eventually, virtual_time};
 use blockraft_types::NodeId;
@@ -13,7 +13,7 @@ pub(crate) fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
-    let mut exchange = ExchangeConfig::for_ticks_of(10);
+    let mut exchange = PayloadExchangeConfig::for_ticks_of(10);
     exchange.chunk_rows_max = 16;
     exchange.snapshot_names_max = 16;
     exchange.snapshot_fetches_max = 8;

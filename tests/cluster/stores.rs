@@ -236,7 +236,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
 /// Limits so small that a few seconds of load would far exceed them.
 fn cramped(config: &mut NodeConfig) {
     calm(config);
-    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(10);
     exchange.lane_bytes_max = 1 << 20;
     exchange.arriving_bytes_max = 1 << 20;
     exchange.gate_fetch_bytes_max = 1 << 20;
@@ -415,7 +415,7 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
 async fn a_node_whose_store_stalls_can_still_be_stopped() {
     let cluster = Cluster::start_tuned(3, |config| {
         calm(config);
-        let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
+        let mut exchange = blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(10);
         exchange.inline_bytes_max = 5_000;
         config.exchange = Some(exchange);
     })

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use blockraft_transport::internal::Hooks;
+use blockraft_transport::internal::TransportHooks;
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::NodeId;
 
@@ -59,7 +59,7 @@ impl Versions {
     }
 }
 
-impl<T: Transport> Hooks for AgedTransport<T> {
+impl<T: Transport> TransportHooks for AgedTransport<T> {
     fn inner(&self) -> &dyn Transport {
         &self.inner
     }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, ColdPolicy, Consistency, Node};
-use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, Consistency, Node, TieringPolicy};
+use blockraft_objects::{ErrorKind, MemoryObjectStore, ObjectError, ObjectInfo, ObjectStore};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
@@ -22,9 +22,9 @@ use crate::settle::eventually;
 #[derive(Clone, Debug, Default)]
 pub struct TestBucket {
     /// The objects, for access behind the back of the nodes.
-    pub objects: MemoryObjects,
+    pub objects: MemoryObjectStore,
     faults: watch::Sender<BTreeMap<NodeId, Fault>>,
-    policy: Arc<Mutex<ColdPolicy>>,
+    policy: Arc<Mutex<TieringPolicy>>,
     locked: Arc<Mutex<Option<String>>>,
 }
 
@@ -64,7 +64,7 @@ impl TestBucket {
     }
 
     /// Changes the settings of the nodes, also for later starts.
-    pub fn tune<'a>(&self, nodes: impl Iterator<Item = &'a Node>, change: impl FnOnce(&mut ColdPolicy)) {
+    pub fn tune<'a>(&self, nodes: impl Iterator<Item = &'a Node>, change: impl FnOnce(&mut TieringPolicy)) {
         change(&mut self.policy.lock());
         nodes.for_each(|node| self.equip(node));
     }
@@ -99,7 +99,7 @@ impl TestBucket {
 }
 
 /// Packs of eight [blocks](block), space for 64, and no long waits.
-pub fn brisk(policy: &mut ColdPolicy) {
+pub fn brisk(policy: &mut TieringPolicy) {
     policy.local_bytes = Some(64 * BLOCK_BYTES);
     policy.beat = Duration::from_millis(10);
     policy.pack_delay = Duration::from_millis(100);
@@ -156,12 +156,12 @@ pub async fn until_evicted(store: &dyn BlockStore, number: u32) {
 }
 
 impl Access {
-    async fn store(&self) -> Result<MemoryObjects, ObjectError> {
+    async fn store(&self) -> Result<MemoryObjectStore, ObjectError> {
         let mut faults = self.0.faults.subscribe();
         let responding = faults.wait_for(|faults| faults.get(&self.1) != Some(&Fault::Silence)).await;
         match responding.expect("the sender lives").get(&self.1) {
             Some(Fault::ExpiredKey) => Err(ObjectError::new(ErrorKind::Refused, "the key has expired")),
-            Some(Fault::OtherServer) => Ok(MemoryObjects::new()),
+            Some(Fault::OtherServer) => Ok(MemoryObjectStore::new()),
             _ => Ok(self.0.objects.clone()),
         }
     }

@@ -10,8 +10,8 @@ use blockraft_log::memory::MemoryDisk;
 use blockraft_node::forced_recovery::StoppedMember;
 use blockraft_node::internal::simulation::{BlockingWork, SimulatedProcess};
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
-use blockraft_table::memory::Fault;
-use blockraft_transport::internal::Hooked;
+use blockraft_table::memory::FailingTableOperation;
+use blockraft_transport::internal::HookedTransport;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
 use futures::future::join_all;
@@ -228,7 +228,7 @@ impl Cluster {
         };
         // Late messages of the node reach no other node, and late writes are lost with the power.
         member.disk.cut_power();
-        member.table.inject(Fault::Flush);
+        member.table.inject(FailingTableOperation::Flush);
         // Unlike a node that stops, a crashed node doesn't store its pending inlined blocks.
         member.store.set(StoreFault::Broken);
         node.shutdown().await;
@@ -298,9 +298,13 @@ impl Cluster {
         let identity = Identity { cluster: cluster_id(), node: id, incarnation, boot };
         let inner = network.endpoint(Peer { node: id, incarnation, boot });
         let transport: Arc<dyn Transport> = if delays == Delays::default() {
-            Arc::new(Hooked(AgedTransport { node: id, versions, inner }))
+            Arc::new(HookedTransport(AgedTransport { node: id, versions, inner }))
         } else {
-            Arc::new(Hooked(AgedTransport { node: id, versions, inner: Hooked(DistantTransport::new(inner, delays)) }))
+            Arc::new(HookedTransport(AgedTransport {
+                node: id,
+                versions,
+                inner: HookedTransport(DistantTransport::new(inner, delays)),
+            }))
         };
         for other in others {
             if apart.contains(&id) || apart.contains(&other) {

@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::internal::Hooks;
-use blockraft_transport::{Incoming, PathStatus, PeerStatus, Transport};
+use blockraft_transport::internal::TransportHooks;
+use blockraft_transport::{Incoming, NetworkPathStatus, PeerStatus, Transport};
 use blockraft_types::NodeId;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -52,7 +52,7 @@ impl<T: Transport + 'static> DistantTransport<T> {
     }
 }
 
-impl<T: Transport> Hooks for DistantTransport<T> {
+impl<T: Transport> TransportHooks for DistantTransport<T> {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }
@@ -68,7 +68,7 @@ impl<T: Transport> Hooks for DistantTransport<T> {
     }
 
     fn peers(&self) -> Vec<PeerStatus> {
-        let path = Some(PathStatus { round_trip: 2 * self.one_way, mtu_bytes: 1_200 });
+        let path = Some(NetworkPathStatus { round_trip: 2 * self.one_way, mtu_bytes: 1_200 });
         self.inner.peers().into_iter().map(|peer| PeerStatus { path, ..peer }).collect()
     }
 

@@ -99,7 +99,7 @@ const fn mismatch(Change { mutation, site, .. }: Change<'_>, reason: Reason) -> 
 impl fmt::Display for SiteMismatch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Mutation { name, description, list, .. }, file) = (self.mutation, &self.site.file);
-        write!(f, "{file} is guarded against the known mistake `{name}` of {list} (“{description}”), ")?;
+        write!(f, "{file} is guarded against the mutation `{name}` of {list} (“{description}”), ")?;
         match &self.reason {
             Reason::Found { times: 0 } => {
                 write!(f, "but the text that is right there has changed:\n{}", self.site.original)

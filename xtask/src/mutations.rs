@@ -66,11 +66,11 @@ pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
             continue;
         }
         let file: ListFile = toml::from_str(&text).with_context(|| format!("can't read {path}"))?;
-        mutations.extend(file.mistakes.into_iter().map(|mutation| Mutation { list: path.to_owned(), ..mutation }));
+        mutations.extend(file.mutations.into_iter().map(|mutation| Mutation { list: path.to_owned(), ..mutation }));
     }
     let mut names = BTreeSet::new();
     for Mutation { name, source, places: sites, list, .. } in &mutations {
-        ensure!(names.insert(name), "{list}: there are two mistakes named `{name}`");
+        ensure!(names.insert(name), "{list}: there are two mutations named `{name}`");
         ensure!(
             sources.contains_key(source),
             "{list}: `{name}` is from `{source}`, which {DIRECTORY}{SOURCES} doesn't explain"
@@ -92,7 +92,7 @@ pub(crate) fn with_plain_line_ends(text: &str) -> String {
 #[serde(deny_unknown_fields)]
 struct ListFile {
     #[serde(rename = "mutation")]
-    mistakes: Vec<Mutation>,
+    mutations: Vec<Mutation>,
 }
 
 /// The directory of the list.

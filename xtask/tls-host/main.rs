@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft::quic::Quic;
-use blockraft::transport::{Binding, Incoming, Peer, Probe, Transport, TransportOpener};
+use blockraft::transport::{Binding, Incoming, Peer, PeerProbeOutcome, Transport, TransportOpener};
 use blockraft_transport_quic::{AdmitAll, Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use tokio::net::UdpSocket;
@@ -81,7 +81,7 @@ async fn shakes_hands_in_one_round_trip(
     let relay = UdpSocket::bind("127.0.0.1:0").await?;
     let address = relay.local_addr()?.into();
     tokio::select! {
-        probe = dialler.probe(&address) => Ok(matches!(probe, Probe::Reached { .. })),
+        probe = dialler.probe(&address) => Ok(matches!(probe, PeerProbeOutcome::Reached { .. })),
         error = relay_one_round_trip(&relay, dialler.local_address(), listener.local_address()) => Err(error.into()),
     }
 }

@@ -3,7 +3,7 @@
 use std::error::Error as StdError;
 
 use blockraft_blocks::{Block, Cid, CidTarget};
-use blockraft_client::{Client, Consistency, DeleteError, OnUnknownOutcome, PutError};
+use blockraft_client::{Client, Consistency, DeleteError, PutError, UnknownOutcomePolicy};
 use blockstore::block::CidError;
 use blockstore::{Blockstore, Error, Result};
 use cid::CidGeneric;
@@ -30,7 +30,7 @@ impl ClusterBlockstore {
     }
 
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<()> {
-        let outcomes = self.client.put_many(blocks, OnUnknownOutcome::default()).await;
+        let outcomes = self.client.put_many(blocks, UnknownOutcomePolicy::default()).await;
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop).map_err(not_put))
     }
 }

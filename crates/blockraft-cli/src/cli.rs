@@ -51,7 +51,7 @@ use crate::commands::token::TokenCommand;
 use crate::help_groups::{HELP_COLUMNS_MAX, with_groups};
 use crate::output::OutputFormat;
 use crate::streams::StandardStream;
-use crate::trace_fields::EscapedFields;
+use crate::trace_fields::EscapingFieldFormatter;
 use crate::value_parsers::without_secrets;
 use crate::{ipfs_hints, variables};
 
@@ -183,14 +183,14 @@ pub(crate) fn program() -> clap::Command {
 
 /// What the command line asks for.
 #[derive(Debug)]
-pub(crate) enum Invocation {
+pub(crate) enum ParsedCommandLine {
     /// A command for users.
     Command(Box<Cli>),
     /// Write the man pages and completions into a new directory.
     Manual(PathBuf),
 }
 
-impl Invocation {
+impl ParsedCommandLine {
     /// Parses the command line, and exits if the arguments are invalid.
     pub(crate) fn read() -> Self {
         Self::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|error| error.exit())
@@ -233,7 +233,7 @@ impl Cli {
             filter = filter.add_directive("blockraft_requests=debug".parse().expect("a target and a level"));
         }
         tracing_subscriber::fmt()
-            .fmt_fields(EscapedFields)
+            .fmt_fields(EscapingFieldFormatter)
             .with_env_filter(filter)
             .with_writer(|| StandardStream::Stderr)
             // Reporting to standard error that writing to standard error failed would panic.

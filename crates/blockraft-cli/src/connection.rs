@@ -8,7 +8,7 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_client::internal::reports::QueriedMember;
 use blockraft_client::status::furthest;
-use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, MemberAddress};
+use blockraft_client::{Client, ClientConfig, ClientWithConsistency, Consistency, MemberAddress};
 use blockraft_files::dag::path::{ContentPath, ParsePathError};
 use blockraft_input::value;
 use blockraft_protocol::health::NodeNames;
@@ -18,7 +18,7 @@ use blockraft_types::NodeId;
 use clap::{Args, ValueEnum};
 
 use crate::exit::{CommandError, causes};
-use crate::member_name::IdOrName;
+use crate::member_name::MemberIdOrName;
 use crate::value_parsers;
 
 /// The cluster to connect to, and the time limit of requests.
@@ -29,7 +29,7 @@ pub(crate) struct ConnectionArguments {
     dir: PathBuf,
     /// The node to contact first, by id or name. Any node can serve any request
     #[arg(long, value_name = "MEMBER")]
-    node: Option<IdOrName>,
+    node: Option<MemberIdOrName>,
     /// The timeout for connecting and for each request, including retries, such as 30 or 5m. It is extended on slow
     /// links and when disks are full
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = value_parsers::seconds(1..=86_400))]
@@ -101,17 +101,17 @@ impl ConnectionArguments {
         self.id_if_given(self.node.as_ref()).await
     }
 
-    pub(crate) async fn id_if_given(&self, member: Option<&IdOrName>) -> Result<Option<NodeId>, CommandError> {
+    pub(crate) async fn id_if_given(&self, member: Option<&MemberIdOrName>) -> Result<Option<NodeId>, CommandError> {
         let Some(member) = member else { return Ok(None) };
         self.id_of(member).await.map(Some)
     }
 
     /// The id of a member. Only a name needs the cluster.
-    pub(crate) async fn id_of(&self, member: &IdOrName) -> Result<NodeId, CommandError> {
+    pub(crate) async fn id_of(&self, member: &MemberIdOrName) -> Result<NodeId, CommandError> {
         match member {
-            IdOrName::Id(node) => Ok(*node),
+            MemberIdOrName::Id(node) => Ok(*node),
             // Boxed, or the future of every command would grow.
-            IdOrName::Name(_) => member.among(&Box::pin(self.names()).await?),
+            MemberIdOrName::Name(_) => member.among(&Box::pin(self.names()).await?),
         }
     }
 
@@ -166,8 +166,8 @@ static IN_USE: OnceLock<ConnectionArguments> = OnceLock::new();
 
 impl ConsistencyArgument {
     /// The blocks of a cluster, for reads of files.
-    pub(crate) fn access(&self, client: &Client) -> ClientAccess {
-        ClientAccess { client: client.clone(), consistency: self.get() }
+    pub(crate) fn access(&self, client: &Client) -> ClientWithConsistency {
+        ClientWithConsistency { client: client.clone(), consistency: self.get() }
     }
 
     pub(crate) const fn get(&self) -> Consistency {

@@ -7,17 +7,17 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use blockraft_blocks::internal;
-use blockraft_client::{BucketError, ConnectError, DagError, ErrorKind, LoadError, Unavailable};
+use blockraft_client::{BucketError, ConnectError, DagError, ErrorKind, LoadCredentialsError, Unavailable};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CertificateError;
-use blockraft_transport_quic::pki::authority::IssueError;
+use blockraft_transport_quic::pki::authority::IssueCertificateError;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
 use crate::validity;
 
 /// The exit codes, ordered by precedence: of several results, the greatest wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Exit {
+pub(crate) enum CliExitCode {
     /// Done.
     #[default]
     Done,
@@ -46,7 +46,7 @@ pub(crate) enum Exit {
 /// Why a command ended early.
 #[derive(Debug)]
 pub(crate) struct CommandError {
-    pub(crate) exit: Exit,
+    pub(crate) exit: CliExitCode,
     /// The attempted operation, its object, and the cause.
     pub(crate) message: String,
     /// What the user can do next.
@@ -56,7 +56,7 @@ pub(crate) struct CommandError {
 }
 
 impl CommandError {
-    pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
+    pub(crate) fn new(exit: CliExitCode, message: impl Into<String>) -> Self {
         Self { exit, message: message.into(), hint: None, timeout: None }
     }
 
@@ -67,25 +67,25 @@ impl CommandError {
 
     /// A failed attempt, with all causes of the error.
     pub(crate) fn failed(attempt: impl fmt::Display, error: &(dyn Error + 'static)) -> Self {
-        Self::new(Exit::Failed, format!("{attempt}: {}", causes(error))).caused_by(error)
+        Self::new(CliExitCode::Failed, format!("{attempt}: {}", causes(error))).caused_by(error)
     }
 
     /// Contradictory arguments.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(Exit::Usage, message)
+        Self::new(CliExitCode::Usage, message)
     }
 
     pub(crate) fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into()), ..self }
     }
 
-    pub(crate) fn load(error: &LoadError) -> Self {
+    pub(crate) fn load(error: &LoadCredentialsError) -> Self {
         let failure = Self::failed("finding the cluster", error);
         match error {
-            LoadError::NotACredentialsDirectory { .. } if Path::new("blockraft-dev/client").is_dir() => {
+            LoadCredentialsError::NotACredentialsDirectory { .. } if Path::new("blockraft-dev/client").is_dir() => {
                 failure.hint("for the cluster of `blockraft dev`, run `export BLOCKRAFT_CLIENT=blockraft-dev/client`")
             }
-            LoadError::NotACredentialsDirectory { .. } => failure.hint(
+            LoadCredentialsError::NotACredentialsDirectory { .. } => failure.hint(
                 "pass the client credentials directory with --client or BLOCKRAFT_CLIENT; `blockraft init` creates one, and so does `blockraft serve` for a single node, or with --members once all members have started",
             ),
             _ => failure,
@@ -106,7 +106,7 @@ impl CommandError {
             CertificateError::StillInUse { .. } => failure.hint(
                 "`blockraft client renew` gives each a new one; revoke unused clients with `blockraft lost-key add NAME` and try again after 5 seconds; in a cluster created by `init`, remove issued/NAME.pem beside ca.key instead",
             ),
-            CertificateError::Issue(IssueError::Succeeding { .. }) => {
+            CertificateError::Issue(IssueCertificateError::Succeeding { .. }) => {
                 failure.hint("nothing was changed; see `blockraft authority retire --help`")
             }
             _ => failure,
@@ -120,7 +120,7 @@ impl CommandError {
             ConnectError::Credentials(CredentialsError::Ended { .. } | CredentialsError::Early) => false,
             _ => return failure,
         };
-        let unreachable = Self { exit: Exit::Unreachable, ..failure };
+        let unreachable = Self { exit: CliExitCode::Unreachable, ..failure };
         match validity::problem_with_time(error).or_else(|| validity::problem_with_authority(error)) {
             Some(hint) => unreachable.hint(hint),
             None if is_silent => unreachable
@@ -141,17 +141,17 @@ pub(crate) fn timeout_behind<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a
 }
 
 /// The exit code for a request that the cluster didn't carry out in time.
-pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {
-    if unavailable.is_unreachable() { Exit::Unreachable } else { Exit::Failed }
+pub(crate) fn of_unavailable(unavailable: &Unavailable) -> CliExitCode {
+    if unavailable.is_unreachable() { CliExitCode::Unreachable } else { CliExitCode::Failed }
 }
 
 /// The exit code for a failed request about pins.
-pub(crate) fn of_dag(error: &DagError) -> Exit {
+pub(crate) fn of_dag(error: &DagError) -> CliExitCode {
     match error {
         DagError::Unavailable(unavailable) => of_unavailable(unavailable),
-        DagError::Unknown { .. } => Exit::Unknown,
-        DagError::Incomplete { .. } => Exit::Absent,
-        _ => Exit::Failed,
+        DagError::Unknown { .. } => CliExitCode::Unknown,
+        DagError::Incomplete { .. } => CliExitCode::Absent,
+        _ => CliExitCode::Failed,
     }
 }
 
@@ -161,7 +161,7 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
     Vec::from_iter(chain.map(ToString::to_string)).join(": ")
 }
 
-impl Exit {
+impl CliExitCode {
     pub(crate) const fn code(self) -> u8 {
         match self {
             Self::Done => 0,
@@ -187,8 +187,8 @@ impl Exit {
     }
 }
 
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
+impl From<CliExitCode> for ExitCode {
+    fn from(exit: CliExitCode) -> Self {
         Self::from(exit.code())
     }
 }

@@ -8,7 +8,7 @@ use blockraft_files::dag::file::ReadFileError;
 use blockraft_files::dag::path::ResolveError;
 use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
-use crate::exit::{CommandError, Exit, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, of_unavailable};
 
 /// The error for a failed attempt. The first recognised cause determines the exit code and the hint.
 pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> CommandError {
@@ -30,24 +30,24 @@ pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error +
     failure
 }
 
-fn known(cause: &(dyn Error + 'static)) -> Option<(Exit, Option<&'static str>)> {
+fn known(cause: &(dyn Error + 'static)) -> Option<(CliExitCode, Option<&'static str>)> {
     if cause.is::<AbsentBlock>() {
-        return Some((Exit::Absent, None));
+        return Some((CliExitCode::Absent, None));
     }
     if let Some(ResolvePathError::Path(ResolveError::Absent { .. })) = cause.downcast_ref() {
-        return Some((Exit::Absent, None));
+        return Some((CliExitCode::Absent, None));
     }
     if let Some(CatError::File(ReadFileError::Kind { .. })) = cause.downcast_ref() {
         let hint = "`blockraft files` lists a directory, and `blockraft get CID` writes one to the disk";
-        return Some((Exit::Failed, Some(hint)));
+        return Some((CliExitCode::Failed, Some(hint)));
     }
     match cause.downcast_ref() {
         Some(PutError::Unavailable(unavailable)) => return Some((of_unavailable(unavailable), None)),
         Some(PutError::Unknown { .. }) => {
-            return Some((Exit::Unknown, Some("repeat the command: blocks that are there aren't sent again")));
+            return Some((CliExitCode::Unknown, Some("repeat the command: blocks that are there aren't sent again")));
         }
         Some(PutError::BlockTooLong { .. }) => {
-            return Some((Exit::Failed, Some("serve with a larger --block-max (at most 64MiB)")));
+            return Some((CliExitCode::Failed, Some("serve with a larger --block-max (at most 64MiB)")));
         }
         _ => {}
     }

@@ -9,7 +9,7 @@ use crate::block_counter::BlockCounter;
 use crate::commands::pin::expiry::{self, ExpiryDeadline};
 use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
-use crate::exit::{CommandError, Exit, causes, of_dag};
+use crate::exit::{CliExitCode, CommandError, causes, of_dag};
 use crate::output::Output;
 use crate::versions::StagingPin;
 
@@ -64,8 +64,8 @@ impl ImportSession {
     }
 
     /// Pins the roots, and moves the reference. A failed pin is reported, and its blocks stay without a pin.
-    pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> Exit {
-        let mut exit = Exit::Done;
+    pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> CliExitCode {
+        let mut exit = CliExitCode::Done;
         // Roots that the reference won't take get plain pins.
         let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { StagingPin::default() };
         let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
@@ -96,7 +96,7 @@ impl ImportSession {
                 }
                 exit = exit.max(of_dag(&error));
                 let left = roots.len() - index - 1;
-                if of_dag(&error) == Exit::Unreachable && left > 0 {
+                if of_dag(&error) == CliExitCode::Unreachable && left > 0 {
                     output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
                     break;
                 }
@@ -105,7 +105,7 @@ impl ImportSession {
         drop(pins);
         if expires.is_some_and(|deadline| deadline.left().is_zero()) {
             output.complain("the --expires time passed during the upload; repeat the command with a later time");
-            exit = exit.max(Exit::Failed);
+            exit = exit.max(CliExitCode::Failed);
         }
         if let Some(name) = &self.reference {
             exit = exit.max(publish(&self.client, self.import.import(), name, &staging, roots, exit, output).await);
@@ -122,22 +122,22 @@ async fn publish(
     name: &str,
     staging: &StagingPin,
     roots: &[Cid],
-    pinned: Exit,
+    pinned: CliExitCode,
     output: &Output,
-) -> Exit {
+) -> CliExitCode {
     let failure = match (roots, pinned) {
-        ([root], Exit::Done) => match reference::publish(client, import, name, staging, root, output).await {
-            Ok(()) => return Exit::Done,
+        ([root], CliExitCode::Done) => match reference::publish(client, import, name, staging, root, output).await {
+            Ok(()) => return CliExitCode::Done,
             Err(failure) => failure,
         },
         _ => {
-            let reason = if pinned == Exit::Done {
+            let reason = if pinned == CliExitCode::Done {
                 "the import must have a single complete root"
             } else {
                 "the new root isn't pinned"
             };
             let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
-            CommandError::new(Exit::Failed, message)
+            CommandError::new(CliExitCode::Failed, message)
         }
     };
     output.complain_of(&failure);

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 
 /// Makes these signals terminate the first process of a container, which the kernel exempts from their default action.
 pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError> {
@@ -34,8 +34,8 @@ pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError>
 ///
 /// A second signal terminates the process immediately.
 pub(crate) async fn interruptible(
-    command: impl Future<Output = Result<Exit, CommandError>>,
-) -> Result<Exit, CommandError> {
+    command: impl Future<Output = Result<CliExitCode, CommandError>>,
+) -> Result<CliExitCode, CommandError> {
     let signalled = listen().map_err(|error| CommandError::failed("listening for signals", &error))?;
     let signal = tokio::select! {
         biased;

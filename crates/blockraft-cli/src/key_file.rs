@@ -10,7 +10,7 @@ use blockraft_client::PrivateKey;
 use blockraft_protocol::client::swarm::PRIVATE_KEY_BYTES_MAX;
 use blockraft_transport_quic::pki::files::write_secret;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 
 /// Reads a key from a file, or from standard input for `-`.
@@ -23,7 +23,7 @@ pub(crate) fn read(path: &Path) -> Result<PrivateKey, CommandError> {
     };
     read.map_err(|error| CommandError::failed(format_args!("reading {}", path.display()), &error))?;
     PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| {
-        CommandError::new(Exit::Failed, format!("{} contains no private key", path.display()))
+        CommandError::new(CliExitCode::Failed, format!("{} contains no private key", path.display()))
             .hint("use the file of `blockraft key export` or `ipfs key export`, or PEM")
     })
 }

@@ -15,9 +15,9 @@ use multibase::Base;
 use serde_json::{Value, json};
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
-use crate::member_name::IdOrName;
-use crate::migration::block_copier::{RunMode, admin_refusal};
+use crate::exit::{CliExitCode, CommandError, causes};
+use crate::member_name::MemberIdOrName;
+use crate::migration::block_copier::{MigrationRunMode, admin_refusal};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::{key_file, value_parsers};
@@ -30,13 +30,13 @@ pub(crate) struct KuboKeys {
     /// Give that repository's key `self` to this member. It takes over Kubo's default IPNS name and, after a restart,
     /// Kubo's peer id
     #[arg(long, value_name = "MEMBER", requires = "keys", conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
-    peer_id: Option<IdOrName>,
+    peer_id: Option<MemberIdOrName>,
 }
 
 /// The cluster's keys, and what this run may do with them.
 struct KeyDestination {
     set: KeySet,
-    effect: RunMode,
+    effect: MigrationRunMode,
     /// An error, with the reason, if this client can't store keys.
     permission: Result<(), &'static str>,
     /// The names of the keys that this run has stored, or would have, by IPNS name.
@@ -59,19 +59,19 @@ impl KuboKeys {
     /// Stores the keys, if asked, and prints a line for each.
     pub(crate) async fn bring(
         &self,
-        effect: RunMode,
+        effect: MigrationRunMode,
         client: &Client,
         connection: &ConnectionArguments,
         output: &mut Output,
-    ) -> Result<Exit, CommandError> {
-        let Some(repository) = &self.keys else { return Ok(Exit::Done) };
+    ) -> Result<CliExitCode, CommandError> {
+        let Some(repository) = &self.keys else { return Ok(CliExitCode::Done) };
         let files = keystore(repository).map_err(|error| {
             CommandError::failed(format_args!("reading the keystore of {}", escaped(repository.display())), &error)
                 .hint("--keys takes the directory of a Kubo repository, such as ~/.ipfs")
         })?;
         let member = connection.id_if_given(self.peer_id.as_ref()).await?;
         let set = client.key_set().await.map_err(|error| swarm_failure(&error))?;
-        let mut exit = Exit::Done;
+        let mut exit = CliExitCode::Done;
         let permission = admin_refusal(client).await.map_or(Ok(()), |_| Err("only the client admin can store keys"));
         let mut target = KeyDestination { set, effect, permission, added: BTreeMap::new() };
         for (name, file) in files {
@@ -83,7 +83,7 @@ impl KuboKeys {
         let outcome = async { store_own(&target, member, key.as_ref()?).await }.await;
         let own_exit = print(SELF_KEY, key.ok(), &outcome, effect, output)?;
         output.flush()?;
-        if effect == RunMode::Move {
+        if effect == MigrationRunMode::Move {
             if let (Some(member), Ok(_)) = (member, outcome) {
                 output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before that"));
             }
@@ -153,7 +153,7 @@ async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOut
     if first != name {
         return Err(format!("it is the same key as {first}; use that name"));
     }
-    if target.effect == RunMode::DryRun {
+    if target.effect == MigrationRunMode::DryRun {
         return all_reached(list.unasked.values()).map(|()| WOULD_BE_STORED);
     }
     match set.import(name, key.private.clone()).await {
@@ -165,7 +165,7 @@ async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOut
 
 /// Makes a key from elsewhere the peer key of `member`, by the same rules as Kubo's.
 pub(crate) async fn store_peer_key(set: KeySet, member: NodeId, id: String, private: PrivateKey) -> Result<(), String> {
-    let target = KeyDestination { set, effect: RunMode::Move, permission: Ok(()), added: BTreeMap::new() };
+    let target = KeyDestination { set, effect: MigrationRunMode::Move, permission: Ok(()), added: BTreeMap::new() };
     store_own(&target, Some(member), &KuboKey { id, private, file: PathBuf::new() }).await.map(drop)
 }
 
@@ -187,8 +187,8 @@ async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKe
     }
     target.permission?;
     match target.effect {
-        RunMode::DryRun => Ok(WOULD_BE_STORED),
-        RunMode::Move => {
+        MigrationRunMode::DryRun => Ok(WOULD_BE_STORED),
+        MigrationRunMode::Move => {
             set.set_peer_key(member, key.private.clone()).await.map(|_| STORED).map_err(|error| reason(&error))
         }
     }
@@ -209,9 +209,9 @@ fn print(
     name: &str,
     key: Option<KuboKey>,
     outcome: &KeyOutcome,
-    effect: RunMode,
+    effect: MigrationRunMode,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let id = key.map(|key| key.id);
     let error = outcome.as_ref().err();
     let outcome = outcome.as_ref().unwrap_or(&"stays behind");
@@ -220,7 +220,7 @@ fn print(
         escaped(format!("{}  {name}  {outcome}{}", id.as_deref().unwrap_or("-"), cause.unwrap_or_default())),
         || effect.marked(json!({ "key": name, "id": id, "outcome": outcome, "error": error })),
     )?;
-    Ok(if error.is_some() { Exit::Failed } else { Exit::Done })
+    Ok(if error.is_some() { CliExitCode::Failed } else { CliExitCode::Done })
 }
 
 /// The message for a migration without `--keys`.

@@ -19,14 +19,14 @@ pub(crate) struct LineQueue {
     has_written: Condvar,
     bytes_max: usize,
     try_write: TryWrite,
-    losses: LossReporting,
+    losses: DroppedLineReporting,
 }
 
 /// Writes as many bytes to the output as it accepts without blocking, and returns their number.
 pub(crate) type TryWrite = Box<dyn Fn(&[u8]) -> usize + Send + Sync>;
 
 /// How a queue reports lines that it drops or fails to write.
-pub(crate) struct LossReporting {
+pub(crate) struct DroppedLineReporting {
     /// Called for each lost line.
     pub(crate) count: Box<dyn Fn() + Send + Sync>,
     /// Called with the number of lines lost, once the output works again. It may push a line.
@@ -55,7 +55,7 @@ impl LineQueue {
         output: impl Write + Send + 'static,
         try_write: TryWrite,
         bytes_max: usize,
-        losses: LossReporting,
+        losses: DroppedLineReporting,
     ) -> io::Result<Arc<Self>> {
         let now = Instant::now();
         let state = Mutex::new(QueueState {

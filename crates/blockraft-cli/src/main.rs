@@ -47,7 +47,7 @@ use blockraft_server::internal::unknown_variables;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Cli, Command, Invocation};
+use crate::cli::{Cli, Command, ParsedCommandLine};
 use crate::commands::config::ConfigCommand;
 use crate::exit::CommandError;
 use crate::interrupt::{exit_first_process_at, interruptible};
@@ -58,9 +58,9 @@ use crate::output::{Output, OutputFormat};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let cli = match Invocation::read() {
-        Invocation::Command(cli) => *cli,
-        Invocation::Manual(dir) => return write_manual(&dir),
+    let cli = match ParsedCommandLine::read() {
+        ParsedCommandLine::Command(cli) => *cli,
+        ParsedCommandLine::Manual(dir) => return write_manual(&dir),
     };
     cli.trace();
     let mut output = Output::new(cli.format());
@@ -77,13 +77,13 @@ fn main() -> ExitCode {
 }
 
 fn write_manual(dir: &Path) -> ExitCode {
-    let Err(error) = manual::write(&cli::program(), dir) else { return exit::Exit::Done.into() };
+    let Err(error) = manual::write(&cli::program(), dir) else { return exit::CliExitCode::Done.into() };
     let failure = CommandError::failed(format_args!("writing the manual to {}", dir.display()), &error);
     Output::new(OutputFormat::Text).report(&failure);
     failure.exit.into()
 }
 
-fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
+fn run(cli: Cli, output: &mut Output) -> Result<exit::CliExitCode, CommandError> {
     // The first three commands handle the other signals themselves.
     exit_first_process_at(match cli.command {
         Command::Serve(_) | Command::Dev(_) => &[],
@@ -100,7 +100,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
         Command::Join(arguments) => return commands::join::run(&arguments, output),
         Command::Client(command) => return commands::client::run(&command, output),
         Command::Completions { shell } => {
-            return output.bytes(&manual::completions(cli::program(), shell)).map(|()| exit::Exit::Done);
+            return output.bytes(&manual::completions(cli::program(), shell)).map(|()| exit::CliExitCode::Done);
         }
         command => command,
     };

@@ -10,12 +10,12 @@ use crate::exit::CommandError;
 
 /// A member as the user typed it. A number is always an id.
 #[derive(Clone, Debug)]
-pub(crate) enum IdOrName {
+pub(crate) enum MemberIdOrName {
     Id(NodeId),
     Name(String),
 }
 
-impl IdOrName {
+impl MemberIdOrName {
     /// Resolves the id or name to exactly one member.
     pub(crate) fn among(&self, names: &MemberNames) -> Result<NodeId, CommandError> {
         let name = match self {
@@ -35,7 +35,7 @@ impl IdOrName {
     }
 }
 
-impl FromStr for IdOrName {
+impl FromStr for MemberIdOrName {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {

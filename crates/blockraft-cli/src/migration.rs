@@ -7,10 +7,10 @@ use std::path::Path;
 
 use blockraft_server::internal::typed;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::migration::block_copier::BlockCopier;
-use crate::migration::kubo::PinSource;
-use crate::migration::not_migrated::KeyReporting;
+use crate::migration::kubo::PinListSource;
+use crate::migration::not_migrated::KeyMigrationReporting;
 use crate::output::Output;
 
 pub(crate) mod block_copier;
@@ -36,9 +36,9 @@ pub(crate) async fn run(
     copier: &BlockCopier<'_>,
     sources: &[String],
     pinset: Option<&Path>,
-    keys: KeyReporting,
+    keys: KeyMigrationReporting,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let mut rpcs = Vec::new();
     for from in sources {
         let from = typed::path(from).map_err(|error| CommandError::usage(format!("--from: {error}")))?;
@@ -57,14 +57,14 @@ pub(crate) async fn run(
         }
     }
     let pins = match (pinset, rpcs.as_slice()) {
-        (Some(path), _) => PinSource::Pinset(path),
-        (None, [rpc]) => PinSource::Kubo(rpc),
+        (Some(path), _) => PinListSource::Pinset(path),
+        (None, [rpc]) => PinListSource::Kubo(rpc),
         (None, _) => {
             let hint = "for Kubos outside of an IPFS Cluster, run the command once for each";
             return Err(CommandError::usage("several sources need --pinset").hint(hint));
         }
     };
-    if keys == KeyReporting::Unreported {
+    if keys == KeyMigrationReporting::Unreported {
         output.warn(not_migrated::INVISIBLE_OVER_RPC);
     }
     Box::pin(kubo::run(copier, &rpcs, pins, keys, output)).await

@@ -9,16 +9,19 @@ use blockraft_server::internal::recorded_names;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 /// Passes on the result of a command. If the cluster accepts no writes, the last error says why, and what to do.
-pub(crate) async fn explain(ended: Result<Exit, CommandError>, output: &Output) -> Result<Exit, CommandError> {
+pub(crate) async fn explain(
+    ended: Result<CliExitCode, CommandError>,
+    output: &Output,
+) -> Result<CliExitCode, CommandError> {
     let (exit, has_timed_out) = match &ended {
         Ok(exit) => (*exit, output.has_reported_timeout()),
         Err(failure) => (failure.exit, failure.timeout.is_some()),
     };
-    let is_unexplained = exit == Exit::Unknown || (exit == Exit::Failed && has_timed_out);
+    let is_unexplained = exit == CliExitCode::Unknown || (exit == CliExitCode::Failed && has_timed_out);
     let Some(config) = is_unexplained.then(ConnectionArguments::config_in_use).flatten() else { return ended };
     match timeout(VERDICT_TIMEOUT, Box::pin(verdict(config))).await {
         Ok(Some(verdict)) if verdict.explains_failed_writes() => Err(explained(exit, ended.err(), &verdict)),
@@ -35,7 +38,7 @@ async fn verdict(mut config: ClientConfig) -> Option<HealthVerdict> {
     Some(HealthVerdict::of(&seen).with_names(names))
 }
 
-fn explained(exit: Exit, failure: Option<CommandError>, verdict: &HealthVerdict) -> CommandError {
+fn explained(exit: CliExitCode, failure: Option<CommandError>, verdict: &HealthVerdict) -> CommandError {
     let attempt = failure.as_ref().map(|failure| format!("{}; ", without_members(failure)));
     let hint = failure.and_then(|failure| failure.hint);
     let message = format!("{}{}: {}", attempt.unwrap_or_default(), verdict.state.as_str(), verdict.summary());
@@ -60,12 +63,12 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(8);
 mod tests {
     use blockraft_client::unavailable::{MemberFailure, MemberFailureKind};
     use blockraft_client::{BucketError, PutError, Unavailable};
-    use blockraft_files::{AccessError, AddError};
+    use blockraft_files::{AddError, BlockAccessError};
     use blockraft_protocol::health::{ClusterObservations, HealthVerdict};
     use blockraft_types::NodeId;
 
     use super::explained;
-    use crate::exit::{CommandError, Exit};
+    use crate::exit::{CliExitCode, CommandError};
 
     #[test]
     fn the_verdict_replaces_the_list_of_members_that_waited() {
@@ -74,7 +77,7 @@ mod tests {
             members: vec![MemberFailure { node: NodeId(1), address, failure: MemberFailureKind::NoResponse }],
         };
         let verdict = HealthVerdict::of(&ClusterObservations::default());
-        let failure = explained(Exit::Failed, Some(CommandError::failed("adding x", &error)), &verdict);
+        let failure = explained(CliExitCode::Failed, Some(CommandError::failed("adding x", &error)), &verdict);
         assert_eq!(failure.message, "adding x: no member completed the request in time; no quorum: no member responds");
         assert_eq!(failure.hint, verdict.next_step);
     }
@@ -85,7 +88,7 @@ mod tests {
         let error = Unavailable {
             members: vec![MemberFailure { node: NodeId(1), address, failure: MemberFailureKind::NoResponse }],
         };
-        let added = AddError::from(AccessError::new("putting blocks", PutError::Unavailable(error.clone())));
+        let added = AddError::from(BlockAccessError::new("putting blocks", PutError::Unavailable(error.clone())));
         assert!(CommandError::failed("adding x", &added).timeout.is_some());
         assert!(CommandError::failed("attaching", &BucketError::Unavailable(error.clone())).timeout.is_some());
         assert!(CommandError::failed("adding x", &std::io::Error::other(error.to_string())).timeout.is_none());

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_input::escape::{escaped, replace_hidden};
 use serde_json::Value;
 
-use crate::exit::{CommandError, Exit, timeout_behind};
+use crate::exit::{CliExitCode, CommandError, timeout_behind};
 use crate::streams::StandardStream;
 
 /// The format of results.
@@ -93,8 +93,8 @@ impl Output {
     }
 
     /// Reports the failure of one item, and returns its exit code. Fails if the other items would fail too.
-    pub(crate) fn skip(&mut self, failure: CommandError) -> Result<Exit, CommandError> {
-        if matches!(failure.exit, Exit::Unreachable | Exit::ClosedPipe) {
+    pub(crate) fn skip(&mut self, failure: CommandError) -> Result<CliExitCode, CommandError> {
+        if matches!(failure.exit, CliExitCode::Unreachable | CliExitCode::ClosedPipe) {
             return Err(failure);
         }
         self.report(&failure);
@@ -103,7 +103,7 @@ impl Output {
 
     /// Reports the failure that ends the command.
     pub(crate) fn report(&mut self, failure: &CommandError) {
-        if failure.exit == Exit::ClosedPipe {
+        if failure.exit == CliExitCode::ClosedPipe {
             return;
         }
         let _nobody_reads = self.stdout.flush();
@@ -131,7 +131,7 @@ fn visible(text: impl Display) -> String {
 
 fn unwritten(error: &io::Error) -> CommandError {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        return CommandError::new(Exit::ClosedPipe, "the output is closed");
+        return CommandError::new(CliExitCode::ClosedPipe, "the output is closed");
     }
     CommandError::failed("writing to standard output", error)
 }

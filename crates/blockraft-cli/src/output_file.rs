@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use blockraft_files::disk::Existing;
 use blockraft_input::escape::escaped;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 
 /// An output that receives bytes as they arrive.
@@ -33,7 +33,7 @@ impl OutputStream {
         }
         if kind.is_block_device() && existing == Existing::Kept {
             let message = format!("writing {}: it is a block device", escaped(path.display()));
-            return Err(CommandError::new(Exit::Failed, message).hint(FORCE_HINT));
+            return Err(CommandError::new(CliExitCode::Failed, message).hint(FORCE_HINT));
         }
         // The shell has already emptied the file behind a descriptor, unless the user wrote `>>`.
         let file = File::options().write(true).append(kind.is_file()).open(path);

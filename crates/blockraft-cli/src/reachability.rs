@@ -6,17 +6,17 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use futures::{Stream, StreamExt, stream};
 
-use crate::exit::Exit;
+use crate::exit::CliExitCode;
 use crate::output::Output;
 
 /// Whether members can still be reached, as learned from the requests so far.
 #[derive(Debug, Default)]
-pub(crate) struct Reachability {
+pub(crate) struct MemberReachability {
     lost: AtomicBool,
     asked: AtomicUsize,
 }
 
-impl Reachability {
+impl MemberReachability {
     /// The items to request, until no member can be reached any more.
     pub(crate) fn while_reachable<'a, T>(&'a self, items: &'a [T]) -> impl Stream<Item = &'a T> {
         stream::iter(items).take_while(|_| core::future::ready(!self.lost.load(Ordering::Relaxed))).inspect(|_| {
@@ -25,8 +25,8 @@ impl Reachability {
     }
 
     /// Records the result of a request.
-    pub(crate) fn heard(&self, ended: Exit) {
-        self.lost.fetch_or(ended == Exit::Unreachable, Ordering::Relaxed);
+    pub(crate) fn heard(&self, ended: CliExitCode) {
+        self.lost.fetch_or(ended == CliExitCode::Unreachable, Ordering::Relaxed);
     }
 
     /// Reports to standard error how many of the `all` items were not requested, if any.

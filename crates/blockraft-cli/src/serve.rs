@@ -22,7 +22,7 @@ pub struct ServeOptions {
     /// The node's data directory, or the parent directory that was created when a single node was bootstrapped.
     pub data_dir: PathBuf,
     /// What to do without a data directory.
-    pub missing: WhenMissing,
+    pub missing: MissingDataDirAction,
     /// The configuration file; by default the data directory's own, if present.
     pub config: Option<PathBuf>,
     /// The listen address, instead of the configured one.
@@ -33,7 +33,7 @@ pub struct ServeOptions {
 
 /// What to do when the data directory doesn't exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WhenMissing {
+pub enum MissingDataDirAction {
     /// Refuse to start: a member that lost its directory must not come back under its old id.
     Refuse,
     /// Bootstrap a single-node cluster. Only for a user who named no directory or asked for a new node: a single node
@@ -65,7 +65,7 @@ impl ServeOptions {
     /// The builder of a server with these options.
     pub fn builder(self) -> ServerBuilder {
         let mut builder = Server::builder(self.data_dir).standard_ports().swarm_opener(Arc::new(Libp2p));
-        if self.missing == WhenMissing::InitSingleNode {
+        if self.missing == MissingDataDirAction::InitSingleNode {
             builder = builder.create_if_missing();
         }
         if let Some(file) = self.config {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tracing::warn;
 
-use crate::line_queue::{LineQueue, LossReporting, TryWrite};
+use crate::line_queue::{DroppedLineReporting, LineQueue, TryWrite};
 
 /// A standard stream. Writes block as usual unless [`start_queues`] was called.
 #[derive(Clone, Copy, Debug)]
@@ -20,8 +20,8 @@ pub(crate) enum StandardStream {
 
 /// Makes all later writes to a [`StandardStream`] non-blocking. Call [`drain`] before the process exits.
 pub(crate) fn start_queues() -> io::Result<()> {
-    let ignored = LossReporting { count: Box::new(|| ()), report: Box::new(|_| ()) };
-    let logged = LossReporting {
+    let ignored = DroppedLineReporting { count: Box::new(|| ()), report: Box::new(|_| ()) };
+    let logged = DroppedLineReporting {
         count: Box::new(blockraft_http::count_dropped_log_line),
         report: Box::new(|lines| warn!(lines, "log_lines_dropped")),
     };

@@ -4,7 +4,7 @@ use blockraft_client::types::GiveUpReason;
 use blockraft_client::{DagError, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::escape::escaped;
 
-use crate::exit::{CommandError, Exit, causes, of_dag};
+use crate::exit::{CliExitCode, CommandError, causes, of_dag};
 
 /// The fatal command error for a failed swarm request.
 pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
@@ -28,13 +28,13 @@ pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
     }
 }
 
-pub(crate) fn exit_of(error: &SwarmError) -> Exit {
+pub(crate) fn exit_of(error: &SwarmError) -> CliExitCode {
     match error {
         SwarmError::Cluster(error) => of_dag(error),
-        SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => Exit::Absent,
-        SwarmError::NoKey { unasked, .. } if unasked.is_empty() => Exit::Absent,
-        SwarmError::Unfetched { status, .. } if status.missing.is_some() => Exit::Absent,
-        _ => Exit::Failed,
+        SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => CliExitCode::Absent,
+        SwarmError::NoKey { unasked, .. } if unasked.is_empty() => CliExitCode::Absent,
+        SwarmError::Unfetched { status, .. } if status.missing.is_some() => CliExitCode::Absent,
+        _ => CliExitCode::Failed,
     }
 }
 

@@ -13,7 +13,7 @@ fn the_command_line_is_consistent() {
 fn both_notations_of_list_and_remove_mean_the_same() {
     let parsed = |line: &str| {
         let words: Vec<_> = ["blockraft"].into_iter().chain(line.split(' ')).map(Into::into).collect();
-        format!("{:?}", Invocation::parse(&words).expect(line))
+        format!("{:?}", ParsedCommandLine::parse(&words).expect(line))
     };
     for command in ["members", "client", "pin", "token", "owner", "ref", "key", "config", "imports", "lost-key"] {
         assert_eq!(parsed(&format!("{command} ls")), parsed(&format!("{command} list")));
@@ -25,8 +25,9 @@ fn both_notations_of_list_and_remove_mean_the_same() {
 
 #[test]
 fn usage_outranks_what_happened_and_unknown_outranks_failed() {
-    use crate::exit::Exit;
-    let ranked = [Exit::Done, Exit::Absent, Exit::Failed, Exit::Unreachable, Exit::Unknown];
+    use crate::exit::CliExitCode;
+    let ranked =
+        [CliExitCode::Done, CliExitCode::Absent, CliExitCode::Failed, CliExitCode::Unreachable, CliExitCode::Unknown];
     assert!(ranked.is_sorted());
 }
 

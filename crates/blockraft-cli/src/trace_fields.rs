@@ -7,9 +7,9 @@ use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 
 /// The default format of fields, escaped.
-pub(crate) struct EscapedFields;
+pub(crate) struct EscapingFieldFormatter;
 
-impl<'a> FormatFields<'a> for EscapedFields {
+impl<'a> FormatFields<'a> for EscapingFieldFormatter {
     fn format_fields<R: RecordFields>(&self, mut writer: Writer<'a>, fields: R) -> fmt::Result {
         let mut text = String::new();
         DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
@@ -19,12 +19,13 @@ impl<'a> FormatFields<'a> for EscapedFields {
 
 #[cfg(test)]
 mod tests {
-    use super::EscapedFields;
+    use super::EscapingFieldFormatter;
 
     #[test]
     fn a_field_begins_no_line_of_the_log() {
         let log = tempfile::NamedTempFile::new().unwrap();
-        let traces = tracing_subscriber::fmt().fmt_fields(EscapedFields).with_writer(log.reopen().unwrap()).finish();
+        let traces =
+            tracing_subscriber::fmt().fmt_fields(EscapingFieldFormatter).with_writer(log.reopen().unwrap()).finish();
         tracing::subscriber::with_default(traces, || tracing::warn!(pin = %"a\nERROR\u{202e}", "fetch_failed"));
         let log = std::fs::read_to_string(log.path()).unwrap();
         assert!(log.ends_with("fetch_failed pin=a\\nERROR\\u{202e}\n"), "{log}");

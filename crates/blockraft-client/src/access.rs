@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_protocol::client::{self, Consistency};
 
 use crate::client::Client;
-use crate::put::OnUnknownOutcome;
+use crate::put::UnknownOutcomePolicy;
 
 /// A client together with the consistency level for its reads. A [`Client`] alone reads with
 /// [`Consistency::Confirmed`].
@@ -14,7 +14,7 @@ use crate::put::OnUnknownOutcome;
 /// The sources of errors are [`PutError`](crate::PutError), [`GetError`](crate::GetError) and
 /// [`StatError`](crate::StatError).
 #[derive(Clone, Debug)]
-pub struct ClientAccess {
+pub struct ClientWithConsistency {
     /// The client.
     pub client: Client,
     /// The read consistency, which decides how certain it must be that a block is absent.
@@ -22,44 +22,44 @@ pub struct ClientAccess {
 }
 
 #[async_trait]
-impl BlockAccess for ClientAccess {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+impl BlockAccess for ClientWithConsistency {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let outcome = |outcome| match outcome {
             client::PutOutcome::Created => PutOutcome::Created,
             client::PutOutcome::AlreadyPresent => PutOutcome::AlreadyPresent,
         };
-        let outcomes = self.client.put_many(blocks, OnUnknownOutcome::Resolve).await.into_iter();
+        let outcomes = self.client.put_many(blocks, UnknownOutcomePolicy::Resolve).await.into_iter();
         let outcomes = outcomes.map(|result| result.map(outcome)).collect::<Result<_, _>>();
-        outcomes.map_err(|source| AccessError::new("putting blocks", source))
+        outcomes.map_err(|source| BlockAccessError::new("putting blocks", source))
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let found = self.client.get_many(names, self.consistency).await.into_iter().collect::<Result<_, _>>();
-        found.map_err(|source| AccessError::new("getting blocks", source))
+        found.map_err(|source| BlockAccessError::new("getting blocks", source))
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let found = self.client.stat_many(names, self.consistency).await.into_iter();
         let found = found.map(|result| result.map(|length| length.is_some())).collect::<Result<_, _>>();
-        found.map_err(|source| AccessError::new("looking for blocks", source))
+        found.map_err(|source| BlockAccessError::new("looking for blocks", source))
     }
 }
 
 #[async_trait]
 impl BlockAccess for Client {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         confirmed(self).put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         confirmed(self).get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         confirmed(self).has_blocks(names).await
     }
 }
 
-fn confirmed(client: &Client) -> ClientAccess {
-    ClientAccess { client: client.clone(), consistency: Consistency::Confirmed }
+fn confirmed(client: &Client) -> ClientWithConsistency {
+    ClientWithConsistency { client: client.clone(), consistency: Consistency::Confirmed }
 }

@@ -12,7 +12,7 @@ use thiserror::Error;
 use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{AskError, MemberResponse, RequestKind};
+use crate::pool::{ClusterRequestError, MemberResponse, RequestKind};
 use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
@@ -97,13 +97,15 @@ impl Client {
     }
 }
 
-fn failure(error: AskError) -> BucketError {
+fn failure(error: ClusterRequestError) -> BucketError {
     match error {
-        AskError::Unavailable(unavailable) => BucketError::Unavailable(unavailable),
-        AskError::Unknown { node } => BucketError::Unknown { node, cause: "no response was received".to_owned() },
-        AskError::Refused { node, reason: GiveUpReason::Malformed } => BucketError::OldRelease { node },
-        AskError::Refused { node, reason } => BucketError::Refused { node, reason },
-        AskError::TooLarge(error) => BucketError::Failed { cause: error.to_string() },
+        ClusterRequestError::Unavailable(unavailable) => BucketError::Unavailable(unavailable),
+        ClusterRequestError::Unknown { node } => {
+            BucketError::Unknown { node, cause: "no response was received".to_owned() }
+        }
+        ClusterRequestError::Refused { node, reason: GiveUpReason::Malformed } => BucketError::OldRelease { node },
+        ClusterRequestError::Refused { node, reason } => BucketError::Refused { node, reason },
+        ClusterRequestError::TooLarge(error) => BucketError::Failed { cause: error.to_string() },
     }
 }
 

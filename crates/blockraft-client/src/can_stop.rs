@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_protocol::health::{HealthVerdict, NodeNames, StopVerdict, can_stop_named, committed};
+use blockraft_protocol::health::{CanStopDecision, HealthVerdict, NodeNames, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -13,9 +13,9 @@ use crate::reports::reports;
 /// The result of [`Client::can_stop`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct CanStop {
+pub struct StopSafetyVerdict {
     /// The verdict.
-    pub verdict: StopVerdict,
+    pub verdict: CanStopDecision,
     /// The cluster's health according to the same reports.
     #[doc(hidden)]
     pub health: HealthVerdict,
@@ -28,13 +28,13 @@ impl Client {
     /// Problems that the stop can't make worse don't count, such as a block that all voters lack.
     ///
     /// The verdict reserves nothing: stop one node at a time.
-    pub async fn can_stop(&self, node: NodeId, timeout: Duration) -> CanStop {
+    pub async fn can_stop(&self, node: NodeId, timeout: Duration) -> StopSafetyVerdict {
         self.can_stop_named(node, timeout, &NodeNames::default()).await
     }
 
     /// As [`can_stop`](Self::can_stop), with the members' names in the texts.
     #[doc(hidden)]
-    pub async fn can_stop_named(&self, node: NodeId, timeout: Duration, names: &NodeNames) -> CanStop {
+    pub async fn can_stop_named(&self, node: NodeId, timeout: Duration, names: &NodeNames) -> StopSafetyVerdict {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
@@ -45,12 +45,12 @@ impl Client {
             let seen = reports(self, &self.status_all().await).await;
             commits.extend(committed(&seen).map(|index| (Instant::now(), index)));
             match can_stop_named(&seen, node, commits.front().map_or(LogIndex::ZERO, |(_, index)| *index), names) {
-                StopVerdict::NotNow(_) if !is_last => sleep(PAUSE).await,
+                CanStopDecision::NotNow(_) if !is_last => sleep(PAUSE).await,
                 verdict => break (verdict, seen),
             }
         };
 
-        CanStop { verdict, health: HealthVerdict::of(&seen).with_names(names.clone()) }
+        StopSafetyVerdict { verdict, health: HealthVerdict::of(&seen).with_names(names.clone()) }
     }
 }
 

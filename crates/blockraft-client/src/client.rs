@@ -13,9 +13,9 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::attempts::RetryState;
-use crate::config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
+use crate::config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMemberPolicy};
 use crate::dial::{Dialer, QuicDialer};
-use crate::first_member::{self, NoFirstMember};
+use crate::first_member::{self, MemberSelectionError};
 use crate::known_members::KnownMembers;
 use crate::leader_route::LeaderRoute;
 use crate::pool::{END_TIMEOUT, MemberPool};
@@ -123,7 +123,7 @@ impl Client {
     ///
     /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
     /// route while nearly all its requests are such writes, with at most 64 KiB of blocks each. The connection to the
-    /// leader stays open, and counts against that node's limit. With [`UnlistedMembers::Never`] the client never learns who leads.
+    /// leader stays open, and counts against that node's limit. With [`UnlistedMemberPolicy::Never`] the client never learns who leads.
     pub fn route_small_writes_to_leader(&self, is_allowed: bool) {
         self.pool.leader_route.allow(is_allowed);
     }
@@ -162,8 +162,8 @@ impl Client {
         options: ClientOptions,
     ) -> Result<Self, ConnectError> {
         let first = first_member::choose(&members, prefer).map_err(|error| match error {
-            NoFirstMember::NoMembers => ConnectError::NoMembers,
-            NoFirstMember::Unknown { node } => ConnectError::UnknownPreference { node },
+            MemberSelectionError::NoMembers => ConnectError::NoMembers,
+            MemberSelectionError::Unknown { node } => ConnectError::UnknownPreference { node },
         })?;
         let known_members = KnownMembers::new(dialer, members, options.others);
         Ok(Self { pool: Arc::new(MemberPool::new(known_members, first, LeaderRoute::new(prefer.is_none()), options)) })
@@ -186,7 +186,7 @@ impl Client {
                 };
                 match self.pool.reach(&slot, &attempts).await {
                     Ok(()) => {
-                        if self.pool.options.others == UnlistedMembers::Learn {
+                        if self.pool.options.others == UnlistedMemberPolicy::Learn {
                             self.pool.discover_members(slot);
                         }
                         return Ok(());

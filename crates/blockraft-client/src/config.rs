@@ -74,13 +74,13 @@ pub struct ClientOptions {
     ///
     /// The client's own queries for the member list and the leader don't count.
     pub requests_max: usize,
-    /// Whether the client uses members outside of its configuration. Default: [`UnlistedMembers::Learn`].
-    pub others: UnlistedMembers,
+    /// Whether the client uses members outside of its configuration. Default: [`UnlistedMemberPolicy::Learn`].
+    pub others: UnlistedMemberPolicy,
 }
 
 /// How a client treats members outside of its configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum UnlistedMembers {
+pub enum UnlistedMemberPolicy {
     /// The client learns of them from the cluster and fails over to them.
     ///
     /// After connecting, and from time to time while in use, the client asks a member for the current members and their
@@ -108,7 +108,7 @@ impl Default for ClientOptions {
             batch_bytes_max: 4 << 20,
             batches_max: 4,
             requests_max: 48,
-            others: UnlistedMembers::Learn,
+            others: UnlistedMemberPolicy::Learn,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_protocol::client::dag::{self, PinId, PinProgress};
 use blockraft_protocol::client::{DagOperation, DagResult};
 
@@ -14,7 +14,7 @@ use crate::pool::MemberResponse;
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CoverPage {
+pub struct CoveringPinPage {
     /// The pins of the block itself, and of roots above the block.
     pub pins: Vec<CoveringPin>,
     /// The number of further pins that were set in a single step, and whose roots can only be found by walking the DAG.
@@ -41,17 +41,18 @@ impl PinSet {
     /// # Errors
     ///
     /// [`DagError`].
-    pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, DagError> {
-        let stand_in = IdentityPlaceholder::of(block);
+    pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoveringPinPage, DagError> {
+        let stand_in = IdentityCidPlaceholder::of(block);
         let stored = stand_in.as_ref().map(|stand_in| stand_in.block.multihash());
-        let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
+        let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoveringPinPage::default()) };
         let own = stand_in.map(|stand_in| dag::DagNodeId { multihash, codec: stand_in.codec });
         match self.client.ask_dag(DagOperation::Cover { multihash, after }).await? {
             // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Cover { pins, untraced, next }, .. }
                 if next.is_none() || after < next =>
             {
-                let mut page = CoverPage { pins: Vec::new(), untraced: if own.is_some() { 0 } else { untraced }, next };
+                let mut page =
+                    CoveringPinPage { pins: Vec::new(), untraced: if own.is_some() { 0 } else { untraced }, next };
                 for told in pins.into_iter().filter(|told| own.is_none_or(|own| own == told.pin.root)) {
                     let root = self.client.pinned_cid(told.pin.root).await?;
                     page.pins.push(covering(root, told));

@@ -20,7 +20,7 @@ use crate::config::{ClientConfig, MemberAddress};
 /// Why a credentials directory can't be used.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum LoadError {
+pub enum LoadCredentialsError {
     /// The directory has no `client.toml`, so it isn't a credentials directory.
     #[error("{} is not a client credentials directory: it has no {FILE}", dir.display())]
     NotACredentialsDirectory {
@@ -83,7 +83,7 @@ pub enum LoadError {
 /// Why a credentials directory couldn't be written.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum SaveError {
+pub enum SaveCredentialsError {
     /// A file can't be written.
     #[error("writing {}", path.display())]
     Io {
@@ -102,21 +102,21 @@ impl ClientConfig {
     ///
     /// # Errors
     ///
-    /// [`LoadError`], which names the file.
-    pub fn load(dir: &Path) -> Result<Self, LoadError> {
+    /// [`LoadCredentialsError`], which names the file.
+    pub fn load(dir: &Path) -> Result<Self, LoadCredentialsError> {
         let path = dir.join(FILE);
         let text = match fs::File::open(&path).and_then(|file| text::read(file, text::BYTES_MAX)) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(LoadError::NotACredentialsDirectory { dir: dir.to_owned() });
+                return Err(LoadCredentialsError::NotACredentialsDirectory { dir: dir.to_owned() });
             }
-            Err(source) => return Err(LoadError::Io { path, source }),
+            Err(source) => return Err(LoadCredentialsError::Io { path, source }),
         };
         let (cluster, members) = parse(&path, &text)?;
         let key = dir.join(KEY);
         let credentials =
             read_credentials(&dir.join(CERTIFICATE), &key, &dir.join(AUTHORITY)).map_err(|error| match error {
-                ReadSecretError::Io { path, source } if path != key => LoadError::Io { path, source },
+                ReadSecretError::Io { path, source } if path != key => LoadCredentialsError::Io { path, source },
                 error => error.into(),
             })?;
         Ok(Self::new(cluster, members, credentials))
@@ -126,15 +126,15 @@ impl ClientConfig {
     ///
     /// # Errors
     ///
-    /// [`SaveError`], which names the file.
-    pub fn save_members(&self, dir: &Path, members: &[MemberAddress]) -> Result<(), SaveError> {
+    /// [`SaveCredentialsError`], which names the file.
+    pub fn save_members(&self, dir: &Path, members: &[MemberAddress]) -> Result<(), SaveCredentialsError> {
         let text = client_toml(self.cluster, members)?;
         let path = dir.join(FILE);
         // A member and a command may update one directory at the same time. Some network file systems can't lock
         // directories.
         let _lock = fs::File::open(dir).and_then(|dir_handle| dir_handle.lock().map(|()| dir_handle));
         durable_file::replace_with(&path, text.as_bytes(), &dir.join(FILE_BESIDE), fs::File::create)
-            .map_err(|source| SaveError::Io { path, source })
+            .map_err(|source| SaveCredentialsError::Io { path, source })
     }
 
     /// Writes a credentials directory.
@@ -144,12 +144,12 @@ impl ClientConfig {
     ///
     /// # Errors
     ///
-    /// [`SaveError`], which names the file.
-    pub fn save(&self, dir: &Path) -> Result<(), SaveError> {
+    /// [`SaveCredentialsError`], which names the file.
+    pub fn save(&self, dir: &Path) -> Result<(), SaveCredentialsError> {
         let text = client_toml(self.cluster, &self.members)?;
         let failed = |path: &Path| {
             let path = path.to_owned();
-            move |source| SaveError::Io { path, source }
+            move |source| SaveCredentialsError::Io { path, source }
         };
         fs::create_dir_all(dir).map_err(failed(dir))?;
         write_secret(&dir.join(KEY), self.credentials.key_pem.as_bytes()).map_err(failed(&dir.join(KEY)))?;
@@ -177,26 +177,28 @@ fn client_toml(cluster: ClusterId, members: &[MemberAddress]) -> Result<String, 
     toml::to_string(&ClientToml { format: FORMAT, cluster, member })
 }
 
-fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<MemberAddress>), LoadError> {
-    let not_toml = |source| LoadError::Toml { path: path.to_owned(), source: Box::new(source) };
+fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<MemberAddress>), LoadCredentialsError> {
+    let not_toml = |source| LoadCredentialsError::Toml { path: path.to_owned(), source: Box::new(source) };
     // The format is checked first, since a later format may have other fields.
     let FormatVersion { format } = toml::from_str(text).map_err(not_toml)?;
     if format != FORMAT {
-        return Err(LoadError::Format { path: path.to_owned(), found: format });
+        return Err(LoadCredentialsError::Format { path: path.to_owned(), found: format });
     }
     let file: ClientToml = toml::from_str(text).map_err(not_toml)?;
-    let cluster = file.cluster.parse().map_err(|source| LoadError::Cluster { path: path.to_owned(), source })?;
+    let cluster =
+        file.cluster.parse().map_err(|source| LoadCredentialsError::Cluster { path: path.to_owned(), source })?;
     let distinct: BTreeSet<_> = file.member.iter().map(|member| member.node).collect();
     if distinct.is_empty() || distinct.contains(&0) || distinct.len() < file.member.len() {
-        return Err(LoadError::Members { path: path.to_owned() });
+        return Err(LoadCredentialsError::Members { path: path.to_owned() });
     }
-    let member = |MemberToml { node, address }| -> Result<MemberAddress, LoadError> {
+    let member = |MemberToml { node, address }| -> Result<MemberAddress, LoadCredentialsError> {
         let node = NodeId(node);
         let address: Result<PeerAddress, _> = address.parse();
-        let address = address.map_err(|source| LoadError::Address { path: path.to_owned(), node, source })?;
+        let address =
+            address.map_err(|source| LoadCredentialsError::Address { path: path.to_owned(), node, source })?;
         Ok(MemberAddress { node, address })
     };
-    Ok((cluster, file.member.into_iter().map(member).collect::<Result<_, LoadError>>()?))
+    Ok((cluster, file.member.into_iter().map(member).collect::<Result<_, LoadCredentialsError>>()?))
 }
 
 #[derive(Deserialize)]

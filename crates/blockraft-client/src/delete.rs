@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::attempts::{LAST_RESPONSE_TIMEOUT, RetryState};
 use crate::client::Client;
-use crate::pool::AskError;
+use crate::pool::ClusterRequestError;
 use crate::stat::of_names;
 use crate::target::BlockKey;
 use crate::write_batcher::BatchedWriteKind;
@@ -80,11 +80,11 @@ const fn delete_outcome(outcome: wire::DeleteOutcome) -> Result<DeleteOutcome, D
     }
 }
 
-fn delete_error(error: AskError) -> DeleteError {
+fn delete_error(error: ClusterRequestError) -> DeleteError {
     match error {
-        AskError::Unavailable(unavailable) => DeleteError::Unavailable(unavailable),
-        AskError::Unknown { node } => DeleteError::Unknown { node },
-        AskError::Refused { node, reason } => DeleteError::Refused { node, reason },
-        AskError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
+        ClusterRequestError::Unavailable(unavailable) => DeleteError::Unavailable(unavailable),
+        ClusterRequestError::Unknown { node } => DeleteError::Unknown { node },
+        ClusterRequestError::Refused { node, reason } => DeleteError::Refused { node, reason },
+        ClusterRequestError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
     }
 }

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use blockraft_transport_quic::pki::authority::Validity;
-use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials, KeyFingerprint, Refusal, RequestError};
+use blockraft_transport_quic::pki::authority::CertificateValidity;
+use blockraft_transport_quic::{
+    ClientConnection, ConnectError, ConnectionCloseReason, Credentials, KeyFingerprint, RequestError,
+};
 use blockraft_types::ClusterId;
 use bytes::Bytes;
 use tokio::net::UdpSocket;
@@ -24,7 +26,7 @@ pub(crate) trait Dialer: Debug + Send + Sync + 'static {
     async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind>;
 
     /// Checks whether a member is alive, waiting no longer than `time_limit`.
-    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> Liveness;
+    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> MemberLiveness;
 
     /// Resolves when the port is closed at every address of the member.
     async fn until_gone(&self, member: &MemberAddress);
@@ -59,7 +61,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
     }
 
     /// The validity period of the member's certificate, if known.
-    fn certificate_validity(&self) -> Option<Validity> {
+    fn certificate_validity(&self) -> Option<CertificateValidity> {
         None
     }
 
@@ -69,13 +71,13 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
     }
 
     /// The member's reason for closing the connection, if any.
-    fn refusal(&self) -> Option<Refusal> {
+    fn refusal(&self) -> Option<ConnectionCloseReason> {
         None
     }
 
     /// Why a request got no response.
     fn silence(&self) -> MemberFailureKind {
-        if self.refusal() == Some(Refusal::LostKey) {
+        if self.refusal() == Some(ConnectionCloseReason::LostKey) {
             MemberFailureKind::LostKey
         } else {
             MemberFailureKind::NoResponse
@@ -88,7 +90,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
 
 /// Whether a member is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Liveness {
+pub(crate) enum MemberLiveness {
     /// The member responds.
     Alive,
     /// The port is closed: the process is gone.
@@ -123,20 +125,20 @@ impl Dialer for QuicDialer {
         Ok(Arc::new(connection))
     }
 
-    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> MemberLiveness {
         let connecting = ClientConnection::connect(&member.address, &self.credentials, self.cluster);
         tokio::select! {
             connected = timeout(time_limit, connecting) => match connected {
                 Ok(Ok(connection)) => {
                     // Closing waits until the close frame is sent, and no caller needs to wait for that.
                     tokio::spawn(async move { connection.close().await });
-                    Liveness::Alive
+                    MemberLiveness::Alive
                 }
                 // A refusal shows that the node is alive: it may have reached its connection limit.
-                Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => Liveness::Alive,
-                Ok(Err(_)) | Err(_) => Liveness::Silent,
+                Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => MemberLiveness::Alive,
+                Ok(Err(_)) | Err(_) => MemberLiveness::Silent,
             },
-            () = until_refused(member) => Liveness::Gone,
+            () = until_refused(member) => MemberLiveness::Gone,
         }
     }
 
@@ -171,7 +173,7 @@ impl MemberConnection for ClientConnection {
         Self::bytes_moved(self)
     }
 
-    fn certificate_validity(&self) -> Option<Validity> {
+    fn certificate_validity(&self) -> Option<CertificateValidity> {
         Self::certificate_validity(self)
     }
 
@@ -179,7 +181,7 @@ impl MemberConnection for ClientConnection {
         Self::key_fingerprint(self)
     }
 
-    fn refusal(&self) -> Option<Refusal> {
+    fn refusal(&self) -> Option<ConnectionCloseReason> {
         Self::refusal(self)
     }
 

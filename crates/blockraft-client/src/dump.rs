@@ -8,11 +8,11 @@ use bytes::Bytes;
 
 use crate::client::Client;
 use crate::pins::{DagError, failure};
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::typed_request::{DecodedResponse, TypedRequest};
 
 impl Client {
-    /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may
+    /// Sends one request of a backup, as `blockraft_server::backup::ClusterBackupSource` does. Only the client `admin` may
     /// call this.
     ///
     /// Returns the node that responded. The client may change to another node at any time, and only pages of one node
@@ -24,7 +24,7 @@ impl Client {
     pub async fn dump(&self, operation: &DumpOperation) -> Result<(NodeId, DumpResult), DagError> {
         match self.pool.ask(operation, RequestKind::Read, &mut self.pool.attempts()).await {
             Ok(response) => Ok((response.node, response.result)),
-            Err(AskError::TooLarge(error)) => Err(DagError::Impossible { reason: error.to_string() }),
+            Err(ClusterRequestError::TooLarge(error)) => Err(DagError::Impossible { reason: error.to_string() }),
             Err(error) => Err(failure(error)),
         }
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 /// Whether the next blocks are probably present already.
 #[derive(Debug, Default)]
-pub(crate) struct DuplicatePredictor {
+pub(crate) struct DuplicateBlockPredictor {
     are_likely: AtomicBool,
     /// How many more puts skip the presence query, because the last query saved nothing.
     unasked: AtomicU32,
@@ -17,7 +17,7 @@ pub(crate) struct DuplicatePredictor {
     large_unasked: AtomicU32,
 }
 
-impl DuplicatePredictor {
+impl DuplicateBlockPredictor {
     /// Records how many blocks of a put were present.
     pub(crate) fn saw(&self, present: usize, blocks: usize) {
         self.are_likely.store(blocks < 2 * present, Ordering::Relaxed);

@@ -13,11 +13,11 @@ use blockraft_protocol::client::{GiveUpReason, Refusal, RetryLaterReason};
 
 use crate::bucket::BucketError;
 use crate::client::ConnectError;
-use crate::credentials_dir::{LoadError, SaveError};
+use crate::credentials_dir::{LoadCredentialsError, SaveCredentialsError};
 use crate::delete::outcome::DeleteError;
 use crate::get::GetError;
-use crate::inspection::InspectError;
-use crate::leadership::TransferError;
+use crate::inspection::InspectStorageError;
+use crate::leadership::LeadershipTransferError;
 use crate::list::ListError;
 use crate::members::ChangeMembersError;
 use crate::pins::DagError;
@@ -110,7 +110,7 @@ error_kinds! {
         Self::MemberTooOld { .. } | Self::TooOld { .. } => Unsupported,
         Self::Refused { reason, .. } => refusal_kind(*reason),
     }
-    InspectError {
+    InspectStorageError {
         Self::UnknownNode => NotFound,
         Self::OldRelease => Unsupported,
         Self::Forbidden => Forbidden,
@@ -121,7 +121,7 @@ error_kinds! {
         Self::Unavailable(error) => error.kind(),
         Self::Refused { reason, .. } => refusal_kind(*reason),
     }
-    LoadError {
+    LoadCredentialsError {
         Self::Io { .. } | Self::Key(_) => Failed,
         Self::NotACredentialsDirectory { .. } => NotFound,
         Self::Format { .. } => Unsupported,
@@ -133,7 +133,7 @@ error_kinds! {
         Self::BlockTooLong { .. } | Self::TooLarge(_) => Invalid,
         Self::Refused { reason, .. } => refusal_kind(*reason),
     }
-    SaveError {
+    SaveCredentialsError {
         Self::Io { .. } | Self::Toml(_) => Failed,
     }
     StatError {
@@ -154,7 +154,7 @@ error_kinds! {
         Self::Failed { .. } | Self::Unfetched { .. } => Failed,
         Self::Conflict { .. } => Conflict,
     }
-    TransferError {
+    LeadershipTransferError {
         Self::Refused(_) => ErrorKind::Unavailable,
         Self::Forbidden => Forbidden,
         Self::OldRelease { .. } => Unsupported,
@@ -166,7 +166,7 @@ error_kinds! {
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::error_kind::ErrorKind;
-    use blockraft_files::{AccessError, AddError};
+    use blockraft_files::{AddError, BlockAccessError};
     use blockraft_protocol::client::{Refusal, RetryLaterReason};
     use blockraft_types::NodeId;
 
@@ -187,7 +187,7 @@ mod tests {
             let members = vec![MemberFailure { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap(), failure }];
             let put = PutError::Unavailable(Unavailable { members });
             assert_eq!(put.kind(), kind);
-            assert_eq!(error_kind(&AddError::from(AccessError::new("putting blocks", put))), kind);
+            assert_eq!(error_kind(&AddError::from(BlockAccessError::new("putting blocks", put))), kind);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::dag::PinId;
 use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmOperation, SwarmResult};
-use blockraft_protocol::client::{PinOptions, PinOutcome, PinTerms};
+use blockraft_protocol::client::{PinOptions, PinOutcome, PinOwnerAndLifetime};
 use tokio::time::sleep;
 
 use crate::pin_set::PinSet;
@@ -115,7 +115,7 @@ impl PinSet {
         let root = root.clone();
         let options = options.clone();
         let origins = origins.into();
-        let fetch_request = if self.terms == PinTerms::default() {
+        let fetch_request = if self.terms == PinOwnerAndLifetime::default() {
             SwarmOperation::OrderFetch { root, options, origins }
         } else {
             SwarmOperation::OrderFetchWith { root, options, origins, terms: self.terms.clone() }

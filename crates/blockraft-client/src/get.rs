@@ -7,7 +7,7 @@ use futures::{StreamExt, stream};
 use thiserror::Error;
 
 use crate::client::Client;
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::read_failure;
 use crate::target::BlockKey;
 use crate::unavailable::{MemberFailureKind, Unavailable};
@@ -139,12 +139,12 @@ impl Client {
     }
 }
 
-fn get_error(error: AskError) -> GetError {
+fn get_error(error: ClusterRequestError) -> GetError {
     match error {
-        AskError::Unavailable(unavailable) => GetError::Unavailable(unavailable),
-        AskError::Refused { node, reason } => GetError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
-        AskError::TooLarge(_) => unreachable!("{BATCH_BLOCKS_MAX} multihashes fit into a request"),
+        ClusterRequestError::Unavailable(unavailable) => GetError::Unavailable(unavailable),
+        ClusterRequestError::Refused { node, reason } => GetError::Refused { node, reason },
+        ClusterRequestError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        ClusterRequestError::TooLarge(_) => unreachable!("{BATCH_BLOCKS_MAX} multihashes fit into a request"),
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_protocol::client::{
-    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, InspectionRequest, InspectionResult, MemberReport,
+    BucketStatus, CatalogAudit, CatalogAuditScope, GiveUpReason, InspectionRequest, InspectionResult, MemberReport,
     NodeHealth, Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };
 use blockraft_types::NodeId;
@@ -18,7 +18,7 @@ use crate::unavailable::MemberFailureKind;
 /// Why a request about a node's storage failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum InspectError {
+pub enum InspectStorageError {
     /// The client doesn't know the node.
     #[error("the node is not in the client's member list")]
     UnknownNode,
@@ -44,8 +44,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`InspectError`], after [`connect_time_max`](crate::ClientOptions::connect_time_max) at the latest.
-    pub async fn health_of(&self, node: NodeId) -> Result<NodeHealth, InspectError> {
+    /// [`InspectStorageError`], after [`connect_time_max`](crate::ClientOptions::connect_time_max) at the latest.
+    pub async fn health_of(&self, node: NodeId) -> Result<NodeHealth, InspectStorageError> {
         match self.inspect(node, InspectionRequest::Health, self.pool.options.connect_time_max).await? {
             InspectionResult::Health(health) => Ok(health),
             _ => Err(MemberFailureKind::Malformed.into()),
@@ -58,7 +58,7 @@ impl Client {
     /// # Errors
     ///
     /// As [`health_of`](Self::health_of).
-    pub async fn bucket_status_of(&self, node: NodeId) -> Result<BucketStatus, InspectError> {
+    pub async fn bucket_status_of(&self, node: NodeId) -> Result<BucketStatus, InspectStorageError> {
         match self.inspect(node, InspectionRequest::Bucket, self.pool.options.connect_time_max).await? {
             InspectionResult::Bucket(status) => Ok(*status),
             _ => Err(MemberFailureKind::Malformed.into()),
@@ -73,14 +73,14 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`InspectError`], at the latest a minute after [`request_time_max`](crate::ClientOptions::request_time_max).
-    pub async fn scrub(&self, node: NodeId, cursor: Option<ScrubCursor>) -> Result<ScrubPage, InspectError> {
+    /// [`InspectStorageError`], at the latest a minute after [`request_time_max`](crate::ClientOptions::request_time_max).
+    pub async fn scrub(&self, node: NodeId, cursor: Option<ScrubCursor>) -> Result<ScrubPage, InspectStorageError> {
         let time_max = self.pool.options.request_time_max.saturating_add(REPAIRS_TIME);
         // Reject a cursor that doesn't advance, or the pass would never end.
         let advances = |next: ScrubCursor| cursor.and_then(|cursor| cursor.after) != next.after;
         match self.inspect(node, InspectionRequest::Scrub(cursor), time_max).await? {
             InspectionResult::Scrubbed(page) if page.next.is_none_or(advances) => Ok(page),
-            InspectionResult::Failed(cause) => Err(InspectError::Failed { cause }),
+            InspectionResult::Failed(cause) => Err(InspectStorageError::Failed { cause }),
             _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
@@ -89,8 +89,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`InspectError`].
-    pub async fn begin_catalog_audit(&self, node: NodeId, scope: AuditScope) -> Result<CatalogAudit, InspectError> {
+    /// [`InspectStorageError`].
+    pub async fn begin_catalog_audit(
+        &self,
+        node: NodeId,
+        scope: CatalogAuditScope,
+    ) -> Result<CatalogAudit, InspectStorageError> {
         audit_in(self.inspect(node, InspectionRequest::Audit(Some(scope)), self.pool.options.request_time_max).await?)
     }
 
@@ -99,7 +103,7 @@ impl Client {
     /// # Errors
     ///
     /// As [`health_of`](Self::health_of).
-    pub async fn catalog_audit_of(&self, node: NodeId) -> Result<CatalogAudit, InspectError> {
+    pub async fn catalog_audit_of(&self, node: NodeId) -> Result<CatalogAudit, InspectStorageError> {
         audit_in(self.inspect(node, InspectionRequest::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
@@ -109,7 +113,7 @@ impl Client {
     ///
     /// As [`health_of`](Self::health_of).
     #[doc(hidden)]
-    pub async fn setting_status_of(&self, node: NodeId, key: &str) -> Result<SettingStatus, InspectError> {
+    pub async fn setting_status_of(&self, node: NodeId, key: &str) -> Result<SettingStatus, InspectStorageError> {
         let request = InspectionRequest::Setting(Multihash::of(HashCode::Sha2_256, key.as_bytes()));
         match self.inspect(node, request, self.pool.options.connect_time_max).await? {
             InspectionResult::Setting(status) => Ok(status),
@@ -117,7 +121,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectError> {
+    pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectStorageError> {
         match self.inspect(node, InspectionRequest::Report, self.pool.options.connect_time_max).await? {
             InspectionResult::Report(report) => Ok(*report),
             _ => Err(MemberFailureKind::Malformed.into()),
@@ -129,8 +133,8 @@ impl Client {
         node: NodeId,
         request: InspectionRequest,
         time_max: Duration,
-    ) -> Result<InspectionResult, InspectError> {
-        let slot = self.pool.known_members.slot(node).ok_or(InspectError::UnknownNode)?;
+    ) -> Result<InspectionResult, InspectStorageError> {
+        let slot = self.pool.known_members.slot(node).ok_or(InspectStorageError::UnknownNode)?;
         let (head, tail) = request.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
         let asking = async {
             let link = slot.link(self.pool.options.connect_time_max).await?;
@@ -139,8 +143,12 @@ impl Client {
         let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(MemberFailureKind::NoResponse))?;
         InspectionResult::decode_parts(head.clone(), tail.clone()).map_err(|_| {
             match Response::decode_parts(head, tail) {
-                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => InspectError::OldRelease,
-                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden })) => InspectError::Forbidden,
+                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => {
+                    InspectStorageError::OldRelease
+                }
+                Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden })) => {
+                    InspectStorageError::Forbidden
+                }
                 Ok(Response::Refused(refusal)) => MemberFailureKind::Refused(refusal).into(),
                 Ok(Response::Success { .. }) | Err(_) => MemberFailureKind::Malformed.into(),
             }
@@ -148,10 +156,10 @@ impl Client {
     }
 }
 
-fn audit_in(result: InspectionResult) -> Result<CatalogAudit, InspectError> {
+fn audit_in(result: InspectionResult) -> Result<CatalogAudit, InspectStorageError> {
     match result {
         InspectionResult::Audit(audit) => Ok(audit),
-        InspectionResult::Failed(cause) => Err(InspectError::Failed { cause }),
+        InspectionResult::Failed(cause) => Err(InspectStorageError::Failed { cause }),
         _ => Err(MemberFailureKind::Malformed.into()),
     }
 }

@@ -23,11 +23,11 @@ use crate::swarm::{SwarmError, unexpected};
 ///
 /// # Examples
 /// ```
-/// use blockraft_client::{Client, RecordTimes, SwarmError};
+/// use blockraft_client::{Client, IpnsRecordOptions, SwarmError};
 ///
 /// async fn publish(client: &Client) -> Result<String, SwarmError> {
 ///     client.key_set().await?.generate("site").await?;
-///     Ok(client.key_set().await?.publish("site", "www", RecordTimes::default()).await?.id)
+///     Ok(client.key_set().await?.publish("site", "www", IpnsRecordOptions::default()).await?.id)
 /// }
 /// ```
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub struct KeySet {
 /// The result of a change at several members.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct KeyChange {
+pub struct KeyChangeOutcome {
     /// The IPNS name of the key.
     pub id: String,
     /// The members that have stored, or removed, the key.
@@ -55,7 +55,7 @@ pub struct KeyChange {
 /// The times in the records of an IPNS name, in whole seconds, and other options. `None` leaves a value to the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct RecordTimes {
+pub struct IpnsRecordOptions {
     /// How long a record is valid.
     pub lifetime: Option<Duration>,
     /// How long readers may cache a record.
@@ -228,7 +228,7 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`]. After an unknown outcome one member may have the key: [`copy`](Self::copy) it.
-    pub async fn generate(&self, name: &str) -> Result<KeyChange, SwarmError> {
+    pub async fn generate(&self, name: &str) -> Result<KeyChangeOutcome, SwarmError> {
         if let Some(taken) = self.list.keys.iter().find(|key| key.name.as_deref() == Some(name)) {
             return Err(SwarmError::Invalid { reason: format!("the key {name:?} exists, as {}", taken.id) });
         }
@@ -238,12 +238,12 @@ impl KeySet {
             Ok(private) => self.at_all(key.id, &others, &SwarmOperation::AddKey(name.to_owned(), Some(private))).await,
             Err(error) => {
                 let left = others.iter().map(|other| (*other, error.clone())).chain(self.list.unasked.clone());
-                KeyChange { id: key.id, changed: Vec::new(), left: left.collect(), is_durable: false }
+                KeyChangeOutcome { id: key.id, changed: Vec::new(), left: left.collect(), is_durable: false }
             }
         };
         change.changed.push(node);
         change.changed.sort();
-        Ok(KeyChange { is_durable: self.list.is_durable_at(&change.changed), ..change })
+        Ok(KeyChangeOutcome { is_durable: self.list.is_durable_at(&change.changed), ..change })
     }
 
     /// Stores a key on all members. May be repeated.
@@ -251,7 +251,7 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`]: the bytes are no key, or a member has another key under the name.
-    pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChange, SwarmError> {
+    pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChangeOutcome, SwarmError> {
         // Start with a member that already holds this name: it rejects a different key before any member has stored
         // that key.
         let first = match self.list.find(shared(name)?, None) {
@@ -262,7 +262,7 @@ impl KeySet {
         let storing = SwarmOperation::AddKey(name.to_owned(), Some(key));
         let (_, key) = self.at_first(first, &storing).await?;
         let change = self.at_all(key.id, &self.list.asked, &storing).await;
-        Ok(KeyChange { is_durable: self.list.is_durable_at(&change.changed), ..change })
+        Ok(KeyChangeOutcome { is_durable: self.list.is_durable_at(&change.changed), ..change })
     }
 
     /// Makes a key the key `self` of one member, which keeps its former key under another name. May be repeated.
@@ -282,10 +282,10 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`].
-    pub async fn copy(&self, name: &str) -> Result<KeyChange, SwarmError> {
+    pub async fn copy(&self, name: &str) -> Result<KeyChangeOutcome, SwarmError> {
         let key = self.list.find(shared(name)?, None)?;
         if key.lacking.is_empty() {
-            return Ok(KeyChange {
+            return Ok(KeyChangeOutcome {
                 id: key.id.clone(),
                 changed: Vec::new(),
                 left: self.list.unasked.clone(),
@@ -312,7 +312,7 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`], if no member is known to have deleted the key.
-    pub async fn remove(&self, name: &str) -> Result<KeyChange, SwarmError> {
+    pub async fn remove(&self, name: &str) -> Result<KeyChangeOutcome, SwarmError> {
         let lost = self.list.keys.iter().find(|key| key.name.is_none() && key.id == name);
         let key = lost.map_or_else(|| self.get(shared(name)?), Ok)?;
         if let Some(reference) = &key.reference {
@@ -333,7 +333,7 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`], if another key has the new name, or no member is known to have renamed the key.
-    pub async fn rename(&self, old: &str, new: &str) -> Result<KeyChange, SwarmError> {
+    pub async fn rename(&self, old: &str, new: &str) -> Result<KeyChangeOutcome, SwarmError> {
         let key = self.get(shared(old)?)?;
         let new = shared(new)?;
         if let Some(taken) =
@@ -345,13 +345,13 @@ impl KeySet {
     }
 
     /// Sends a key change to the members that hold the key, or to all members if none holds it.
-    async fn at_holders(&self, key: &ClusterKey, request: &SwarmOperation) -> Result<KeyChange, SwarmError> {
+    async fn at_holders(&self, key: &ClusterKey, request: &SwarmOperation) -> Result<KeyChangeOutcome, SwarmError> {
         let members = if key.holders.is_empty() { &self.list.asked } else { &key.holders };
         let change = self.at_all(key.id.clone(), members, request).await;
         match members.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
             // A member confirms a removal or a new name only after its record is committed.
-            _ => Ok(KeyChange { is_durable: true, ..change }),
+            _ => Ok(KeyChangeOutcome { is_durable: true, ..change }),
         }
     }
 
@@ -360,8 +360,8 @@ impl KeySet {
     /// # Errors
     ///
     /// [`SwarmError`]. After [`SwarmFailureKind::Unreachable`] the reference is published, and the record follows later.
-    pub async fn publish(&self, key: &str, reference: &str, times: RecordTimes) -> Result<IpnsKey, SwarmError> {
-        let RecordTimes { lifetime, ttl, sequence, allows_offline } = times;
+    pub async fn publish(&self, key: &str, reference: &str, times: IpnsRecordOptions) -> Result<IpnsKey, SwarmError> {
+        let IpnsRecordOptions { lifetime, ttl, sequence, allows_offline } = times;
         let [lifetime_seconds, ttl_seconds] = [lifetime, ttl].map(|time| time.map(|time| time.as_secs()));
         let holders = &self.get(key)?.holders;
         let key = key.to_owned();
@@ -447,8 +447,9 @@ impl KeySet {
         Err(unknown.unwrap_or(SwarmError::NoMember { reasons }))
     }
 
-    async fn at_all(&self, id: String, members: &[NodeId], request: &SwarmOperation) -> KeyChange {
-        let mut change = KeyChange { id, changed: Vec::new(), left: self.list.unasked.clone(), is_durable: false };
+    async fn at_all(&self, id: String, members: &[NodeId], request: &SwarmOperation) -> KeyChangeOutcome {
+        let mut change =
+            KeyChangeOutcome { id, changed: Vec::new(), left: self.list.unasked.clone(), is_durable: false };
         let ask = async |node: NodeId| (node, self.client.ask_member(node, request).await);
         for (node, result) in join_all(members.iter().copied().map(ask)).await {
             match result {

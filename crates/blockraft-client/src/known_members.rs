@@ -13,7 +13,7 @@ use blockraft_types::{LogIndex, NodeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::config::{MemberAddress, UnlistedMembers};
+use crate::config::{MemberAddress, UnlistedMemberPolicy};
 use crate::dial::Dialer;
 use crate::member_handle::MemberHandle;
 
@@ -21,7 +21,7 @@ use crate::member_handle::MemberHandle;
 #[derive(Debug)]
 pub(crate) struct KnownMembers {
     dialer: Arc<dyn Dialer>,
-    others: UnlistedMembers,
+    others: UnlistedMemberPolicy,
     configured: usize,
     state: Mutex<MemberListState>,
 }
@@ -36,7 +36,7 @@ struct MemberListState {
 }
 
 impl KnownMembers {
-    pub(crate) fn new(dialer: Arc<dyn Dialer>, members: Vec<MemberAddress>, others: UnlistedMembers) -> Self {
+    pub(crate) fn new(dialer: Arc<dyn Dialer>, members: Vec<MemberAddress>, others: UnlistedMemberPolicy) -> Self {
         let slots: Arc<[_]> =
             members.into_iter().map(|member| Arc::new(MemberHandle::new(member, dialer.clone()))).collect();
         let configured = slots.len();
@@ -54,7 +54,7 @@ impl KnownMembers {
 
     /// Adopts the members that a node reports, unless a node with a higher commit index has reported before.
     pub(crate) fn learn(&self, status: &NodeStatus) {
-        let Some(group) = status.groups.first().filter(|_| self.others == UnlistedMembers::Learn) else { return };
+        let Some(group) = status.groups.first().filter(|_| self.others == UnlistedMemberPolicy::Learn) else { return };
         let mut state = self.state.lock();
         if group.commit_index < state.as_of {
             return;
@@ -82,7 +82,7 @@ impl KnownMembers {
     /// Whether `interval` has passed since a member was asked for the current members. If so, the interval begins again.
     pub(crate) fn is_due(&self, interval: Duration) -> bool {
         let mut state = self.state.lock();
-        let is_due = self.others == UnlistedMembers::Learn && interval <= state.asked_at.elapsed();
+        let is_due = self.others == UnlistedMemberPolicy::Learn && interval <= state.asked_at.elapsed();
         if is_due {
             state.asked_at = Instant::now();
         }

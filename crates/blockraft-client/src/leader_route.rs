@@ -21,10 +21,10 @@ use crate::typed_request::SMALL_BYTES_MAX;
 
 /// The leader as the members report it, and the client's recent requests.
 #[derive(Debug)]
-pub(crate) struct LeaderRoute(Mutex<RouteState>);
+pub(crate) struct LeaderRoute(Mutex<LeaderRouteState>);
 
 #[derive(Debug)]
-struct RouteState {
+struct LeaderRouteState {
     is_allowed: bool,
     /// The leader of the latest reported term.
     leader: Option<(Term, NodeId)>,
@@ -38,7 +38,7 @@ struct RouteState {
 
 impl LeaderRoute {
     pub(crate) const fn new(is_allowed: bool) -> Self {
-        Self(Mutex::new(RouteState { is_allowed, leader: None, score: 0, failed_at: None, dialled: None }))
+        Self(Mutex::new(LeaderRouteState { is_allowed, leader: None, score: 0, failed_at: None, dialled: None }))
     }
 
     pub(crate) fn allow(&self, is_allowed: bool) {

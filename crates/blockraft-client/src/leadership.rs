@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use blockraft_protocol::client::{InspectionRequest, InspectionResult, LeaderTransfer, TransferRefusal};
+use blockraft_protocol::client::{InspectionRequest, InspectionResult, LeaderTransfer, LeaderTransferRefusal};
 use blockraft_types::NodeId;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
-use crate::inspection::InspectError;
+use crate::inspection::InspectStorageError;
 use crate::old_node::UPGRADE_NODE;
 use crate::status::furthest;
 use crate::unavailable::MemberFailureKind;
@@ -16,10 +16,10 @@ use crate::unavailable::MemberFailureKind;
 /// Why a leadership transfer failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum TransferError {
+pub enum LeadershipTransferError {
     /// The leader refused the transfer, or the target wasn't elected.
     #[error(transparent)]
-    Refused(TransferRefusal),
+    Refused(LeaderTransferRefusal),
     /// The client isn't the administrator.
     #[error("only the client `admin` may transfer leadership")]
     Forbidden,
@@ -48,8 +48,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`TransferError`].
-    pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<LeaderTransfer, TransferError> {
+    /// [`LeadershipTransferError`].
+    pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<LeaderTransfer, LeadershipTransferError> {
         let time_max = self.pool.options.request_time_max;
         let deadline = Instant::now() + time_max;
         loop {
@@ -58,19 +58,24 @@ impl Client {
                 && nodes.iter().any(|(member, status)| member.node == leader && status.is_ok())
             {
                 match self.inspect(leader, InspectionRequest::TransferLeadership(to), time_max).await {
-                    Ok(InspectionResult::Leadership(Err(TransferRefusal::NotLeader)))
-                    | Err(InspectError::UnknownNode | InspectError::Unavailable(MemberFailureKind::Refused(_))) => {}
-                    Ok(InspectionResult::Leadership(result)) => return result.map_err(TransferError::Refused),
-                    Err(InspectError::Forbidden) => return Err(TransferError::Forbidden),
-                    Err(InspectError::OldRelease) => return Err(TransferError::OldRelease { leader }),
+                    Ok(InspectionResult::Leadership(Err(LeaderTransferRefusal::NotLeader)))
+                    | Err(
+                        InspectStorageError::UnknownNode
+                        | InspectStorageError::Unavailable(MemberFailureKind::Refused(_)),
+                    ) => {}
+                    Ok(InspectionResult::Leadership(result)) => {
+                        return result.map_err(LeadershipTransferError::Refused);
+                    }
+                    Err(InspectStorageError::Forbidden) => return Err(LeadershipTransferError::Forbidden),
+                    Err(InspectStorageError::OldRelease) => return Err(LeadershipTransferError::OldRelease { leader }),
                     // Without a target, a retry could move leadership a second time.
-                    Ok(_) | Err(InspectError::Unavailable(_) | InspectError::Failed { .. }) => {
-                        return Err(TransferError::Unknown { leader });
+                    Ok(_) | Err(InspectStorageError::Unavailable(_) | InspectStorageError::Failed { .. }) => {
+                        return Err(LeadershipTransferError::Unknown { leader });
                     }
                 }
             }
             if Instant::now() >= deadline {
-                return Err(TransferError::NoLeader);
+                return Err(LeadershipTransferError::NoLeader);
             }
             sleep(PAUSE).await;
         }

@@ -51,7 +51,7 @@
 //! 2. *No duplicate writes.* The first write opens a session. If a response is lost, the client retries on the same or
 //!    another member, and the cluster applies the write once. The result is `Unknown` only if no member responds in
 //!    time or the session has expired; a cluster keeps the 4,096 most recently used sessions. With
-//!    [`OnUnknownOutcome::Surface`], puts don't use a session.
+//!    [`UnknownOutcomePolicy::Surface`], puts don't use a session.
 //! 3. *Monotonic reads.* Each request carries the highest [`position`](Client::position) of any earlier response.
 //! 4. *Fast failover.* The failure of a nearby node delays reads and session writes by less than 300 ms, whether its
 //!    port is closed or it stops responding. A put without a session returns `Unknown`: within the same time if the
@@ -137,47 +137,47 @@ pub mod unavailable;
 mod write;
 mod write_batcher;
 
-pub use access::ClientAccess;
+pub use access::ClientWithConsistency;
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_protocol::client::ClusterTime;
 pub use blockraft_protocol::client::dag::{
-    CollectPurpose, GarbageSurvey, GcMode, GcSweep, PinExtent, PinId, PinProgress,
+    GcMode, GcPageResult, GcRunMode, PinExtent, PinId, PinProgress, UnpinnedBlockSummary,
 };
 pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFailureKind};
-pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
-pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
+pub use blockraft_protocol::client::{AuditFinding, CatalogAlarm, CatalogAudit, CatalogAuditScope};
+pub use blockraft_protocol::client::{BucketOperation, BucketPhase, BucketStatus, BucketTraffic, MemberBucketStatus};
 pub use blockraft_protocol::client::{
-    ChangeMembersOutcome, Consistency, Histogram, KeptVersions, ListCursor, ListedBlock, ListedReference, NodeStatus,
-    OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, ReferenceVersion, StageTimes,
-    UnpinExtents, UnpinNames, UnpinOptions,
+    ChangeMembersOutcome, Consistency, Histogram, ListCursor, ListedBlock, ListedReference, NodeStatus, OpenImport,
+    PinEdit, PinOptions, PutOutcome, PutStageDurations, PutStageLatencies, Reference, ReferenceChange,
+    ReferenceVersion, UnpinExtentFilter, UnpinNames, UnpinOptions, VersionRetention,
 };
-pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
+pub use blockraft_protocol::client::{LeaderTransfer, LeaderTransferRefusal};
 pub use blockraft_protocol::client::{ListedOwner, OwnerRemovalOutcome, OwnerUpdate};
 pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 #[doc(inline)]
-pub use blockraft_protocol::health::StopVerdict;
+pub use blockraft_protocol::health::CanStopDecision;
 pub use bucket::BucketError;
-pub use can_stop::CanStop;
+pub use can_stop::StopSafetyVerdict;
 pub use client::{Client, ConnectError};
-pub use config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
-pub use cover::{CoverPage, CoveringPin};
-pub use credentials_dir::{LoadError, SaveError};
+pub use config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMemberPolicy};
+pub use cover::{CoveringPin, CoveringPinPage};
+pub use credentials_dir::{LoadCredentialsError, SaveCredentialsError};
 pub use delete::{DeleteError, DeleteOutcome};
 pub use error_kinds::error_kind;
 pub use fetches::FetchRequestOutcome;
 pub use get::GetError;
 pub use import::Import;
-pub use inspection::InspectError;
+pub use inspection::InspectStorageError;
 pub use key_list::{ClusterKey, KeyList, SELF_KEY};
-pub use key_set::{KeyChange, KeySet, RecordTimes};
-pub use leadership::TransferError;
+pub use key_set::{IpnsRecordOptions, KeyChangeOutcome, KeySet};
+pub use leadership::LeadershipTransferError;
 pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use pin_list::{NamedPin, PinList};
 pub use pin_set::PinSet;
 pub use pins::{DagError, GcPage, PinOutcome};
-pub use put::{OnUnknownOutcome, PutError};
+pub use put::{PutError, UnknownOutcomePolicy};
 pub use references::ReferencePage;
 pub use scoped_import::ScopedImport;
 pub use stat::StatError;

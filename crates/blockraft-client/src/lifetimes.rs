@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::dag::NOTES_MAX;
-use blockraft_protocol::client::reference::KeptVersions;
+use blockraft_protocol::client::reference::VersionRetention;
 use blockraft_protocol::client::{DagChange, DagOperation, DagResult, PinEdit, PinOptions};
 
 use crate::client::Client;
@@ -75,7 +75,7 @@ impl Client {
     /// # Errors
     ///
     /// [`DagError`].
-    pub async fn kept_versions(&self, name: &str) -> Result<KeptVersions, DagError> {
+    pub async fn kept_versions(&self, name: &str) -> Result<VersionRetention, DagError> {
         check(name)?;
         match self.ask_dag(DagOperation::KeptVersions(name.to_owned())).await? {
             MemberResponse { result: DagResult::KeptVersions(kept), .. } => Ok(kept),

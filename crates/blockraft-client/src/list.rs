@@ -9,7 +9,7 @@ use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
 use crate::client::Client;
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::unavailable::Unavailable;
 
 /// A page of a listing.
@@ -83,12 +83,12 @@ enum PageCursor {
     End,
 }
 
-fn list_error(error: AskError) -> ListError {
+fn list_error(error: ClusterRequestError) -> ListError {
     match error {
-        AskError::Unavailable(unavailable) => ListError::Unavailable(unavailable),
-        AskError::Refused { node, reason } => ListError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
-        AskError::TooLarge(_) => unreachable!("a list request contains at most one multihash"),
+        ClusterRequestError::Unavailable(unavailable) => ListError::Unavailable(unavailable),
+        ClusterRequestError::Refused { node, reason } => ListError::Refused { node, reason },
+        ClusterRequestError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        ClusterRequestError::TooLarge(_) => unreachable!("a list request contains at most one multihash"),
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::KeyFingerprint;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::config::MemberAddress;
-use crate::dial::{Dialer, Liveness, MemberConnection};
+use crate::dial::{Dialer, MemberConnection, MemberLiveness};
 use crate::unavailable::MemberFailureKind;
 
 type SharedDial = Shared<BoxFuture<'static, Result<Arc<dyn MemberConnection>, MemberFailureKind>>>;
@@ -34,7 +34,7 @@ pub(crate) struct MemberHandle {
     trip_micros: Arc<AtomicU64>,
     /// The start, end and result of the last liveness check. Many requests notice a silent member at once, and share a
     /// single check.
-    liveness: tokio::sync::Mutex<Option<(Instant, Instant, Liveness)>>,
+    liveness: tokio::sync::Mutex<Option<(Instant, Instant, MemberLiveness)>>,
 }
 
 #[derive(Debug)]
@@ -207,12 +207,12 @@ impl MemberHandle {
                 continue;
             }
             match self.liveness().await {
-                (_, Liveness::Gone) => return,
-                (_, Liveness::Alive) => {
+                (_, MemberLiveness::Gone) => return,
+                (_, MemberLiveness::Alive) => {
                     silent_since = None;
                     sleep(PROBE_INTERVAL).await;
                 }
-                (begun, Liveness::Silent) => {
+                (begun, MemberLiveness::Silent) => {
                     let time_limit = silence.max((busy / 2).min(PACE_INTERVAL));
                     if silent_since.get_or_insert(begun).elapsed() >= time_limit && link.bytes_received() <= received {
                         return;
@@ -243,7 +243,7 @@ impl MemberHandle {
     }
 
     /// The validity period of the member's certificate, if there is a connection.
-    pub(crate) fn certificate_validity(&self) -> Option<Validity> {
+    pub(crate) fn certificate_validity(&self) -> Option<CertificateValidity> {
         self.open_link()?.certificate_validity()
     }
 
@@ -265,7 +265,7 @@ impl MemberHandle {
     }
 
     /// Whether the member is alive, and when the check began.
-    async fn liveness(&self) -> (Instant, Liveness) {
+    async fn liveness(&self) -> (Instant, MemberLiveness) {
         let mut last = self.liveness.lock().await;
         if let Some((begun, ended, liveness)) = *last
             && ended.elapsed() < LIVENESS_FRESH_FOR
@@ -274,7 +274,7 @@ impl MemberHandle {
         }
         let begun = Instant::now();
         let liveness = self.check_liveness().await;
-        if liveness == Liveness::Alive {
+        if liveness == MemberLiveness::Alive {
             self.record_response_time(begun.elapsed());
         }
         *last = Some((begun, Instant::now(), liveness));
@@ -284,7 +284,7 @@ impl MemberHandle {
     /// Probes over the existing connection first, at almost no cost. If no response comes soon, the probe may be stuck
     /// behind other requests, so a new connection is tried as well. The new connection comes second because a handshake
     /// costs both ends time, which an overloaded node can't spare.
-    async fn check_liveness(&self) -> Liveness {
+    async fn check_liveness(&self) -> MemberLiveness {
         let time_limit = self.probe_timeout();
         let mut endpoint = self.endpoint();
         let link = self.open_link().filter(|link| link.is_open());
@@ -302,12 +302,12 @@ impl MemberHandle {
         let probe = async {
             tokio::select! {
                 () = sleep(time_limit / 3) => self.dialer.probe(&endpoint, time_limit - time_limit / 3).await,
-                () = self.dialer.until_gone(&endpoint) => Liveness::Gone,
+                () = self.dialer.until_gone(&endpoint) => MemberLiveness::Gone,
             }
         };
         tokio::select! {
             biased;
-            () = proven => Liveness::Alive,
+            () = proven => MemberLiveness::Alive,
             liveness = probe => liveness,
         }
     }

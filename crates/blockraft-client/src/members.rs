@@ -1,12 +1,12 @@
 //! Changing the members of the cluster.
 
 use blockraft_protocol::client::{ChangeMembersOutcome, GiveUpReason, Operation, OperationResult};
-use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
+use blockraft_protocol::health::{MemberRemovalDecision, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
 use thiserror::Error;
 
 use crate::client::Client;
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::reports::reports;
 use crate::unavailable::Unavailable;
 
@@ -57,7 +57,7 @@ impl Client {
         {
             let nodes = self.status_all().await;
             let seen = Box::pin(reports(self, &nodes)).await;
-            if let RemovalVerdict::LastCopy(reason) = can_remove(&seen, remove, furthest_applied(&seen)) {
+            if let MemberRemovalDecision::LastCopy(reason) = can_remove(&seen, remove, furthest_applied(&seen)) {
                 return Err(ChangeMembersError::LastCopy { reason });
             }
         }
@@ -94,10 +94,12 @@ impl Client {
             }
             Ok(OperationResult::ChangeMembers { outcome }) => Ok(outcome),
             Ok(_) => unreachable!("the pool returns only responses that match the request type"),
-            Err(AskError::Unavailable(unavailable)) => Err(ChangeMembersError::Unavailable(unavailable)),
-            Err(AskError::Unknown { node }) => Err(ChangeMembersError::Unknown { node }),
-            Err(AskError::Refused { node, reason }) => Err(ChangeMembersError::Refused { node, reason }),
-            Err(AskError::TooLarge(_)) => unreachable!("a membership change is far below the request size limit"),
+            Err(ClusterRequestError::Unavailable(unavailable)) => Err(ChangeMembersError::Unavailable(unavailable)),
+            Err(ClusterRequestError::Unknown { node }) => Err(ChangeMembersError::Unknown { node }),
+            Err(ClusterRequestError::Refused { node, reason }) => Err(ChangeMembersError::Refused { node, reason }),
+            Err(ClusterRequestError::TooLarge(_)) => {
+                unreachable!("a membership change is far below the request size limit")
+            }
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::pool::MemberResponse;
 pub struct PinList {
     client: Client,
     found: VecDeque<dag::NamedPin>,
-    next: NextPage,
+    next: PinListCursor,
 }
 
 /// A pin in a listing.
@@ -33,7 +33,7 @@ pub struct NamedPin {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum NextPage {
+enum PinListCursor {
     Nameless { after: Option<Multihash> },
     Named { after: Option<PinId> },
     End,
@@ -44,7 +44,7 @@ impl PinSet {
     /// once.
     #[must_use]
     pub fn list(&self) -> PinList {
-        PinList { client: self.client.clone(), found: VecDeque::new(), next: NextPage::Nameless { after: None } }
+        PinList { client: self.client.clone(), found: VecDeque::new(), next: PinListCursor::Nameless { after: None } }
     }
 }
 
@@ -53,8 +53,8 @@ impl PinList {
     #[must_use]
     pub fn without_nameless(mut self) -> Self {
         self.found.retain(|pin| !(pin.name.is_empty() && pin.is_complete));
-        if let NextPage::Nameless { .. } = self.next {
-            self.next = NextPage::Named { after: None };
+        if let PinListCursor::Nameless { .. } = self.next {
+            self.next = PinListCursor::Named { after: None };
         }
         self
     }
@@ -73,31 +73,35 @@ impl PinList {
                 return Ok(self.found.pop_front().map(named));
             }
             self.next = match self.next {
-                NextPage::Nameless { after } => self.read_nameless(after).await?,
-                NextPage::Named { after } => self.read_named(after).await?,
-                NextPage::End => return Ok(None),
+                PinListCursor::Nameless { after } => self.read_nameless(after).await?,
+                PinListCursor::Named { after } => self.read_named(after).await?,
+                PinListCursor::End => return Ok(None),
             };
         }
     }
 
-    async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, DagError> {
+    async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<PinListCursor, DagError> {
         match self.client.ask_dag(DagOperation::Pins { after }).await? {
             // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
                 let nameless =
                     |Pin { root, extent }| dag::NamedPin { root, extent, name: String::new(), is_complete: true };
                 self.found.extend(pins.into_iter().map(nameless));
-                Ok(if next.is_some() { NextPage::Nameless { after: next } } else { NextPage::Named { after: None } })
+                Ok(if next.is_some() {
+                    PinListCursor::Nameless { after: next }
+                } else {
+                    PinListCursor::Named { after: None }
+                })
             }
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
-    async fn read_named(&mut self, after: Option<PinId>) -> Result<NextPage, DagError> {
+    async fn read_named(&mut self, after: Option<PinId>) -> Result<PinListCursor, DagError> {
         match self.client.ask_dag(DagOperation::NamedPins { after }).await? {
             MemberResponse { result: DagResult::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
                 self.found.extend(pins);
-                Ok(if next.is_some() { NextPage::Named { after: next } } else { NextPage::End })
+                Ok(if next.is_some() { PinListCursor::Named { after: next } } else { PinListCursor::End })
             }
             MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }

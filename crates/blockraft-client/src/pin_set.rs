@@ -2,9 +2,9 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_files::PinTarget;
+use blockraft_files::PinningBackend;
 use blockraft_protocol::client::dag::{NOTES_MAX, PinExtent};
-use blockraft_protocol::client::{DagChange, DagResult, PinOptions, PinOutcome, PinTerms, UnpinOptions};
+use blockraft_protocol::client::{DagChange, DagResult, PinOptions, PinOutcome, PinOwnerAndLifetime, UnpinOptions};
 
 use crate::client::Client;
 use crate::pins::{DagError, cid};
@@ -14,7 +14,7 @@ use crate::scoped_import::ScopedImport;
 
 /// The pins of the cluster. Pinned blocks can be neither deleted nor collected.
 ///
-/// Each change takes effect once, also if a node dies meanwhile. The set is a [`PinTarget`] for [`blockraft_files::keep`].
+/// Each change takes effect once, also if a node dies meanwhile. The set is a [`PinningBackend`] for [`blockraft_files::keep`].
 ///
 /// # Examples
 /// ```
@@ -30,14 +30,14 @@ use crate::scoped_import::ScopedImport;
 #[derive(Clone, Debug)]
 pub struct PinSet {
     pub(crate) client: Client,
-    pub(crate) terms: PinTerms,
+    pub(crate) terms: PinOwnerAndLifetime,
 }
 
 impl Client {
     /// The pins of the cluster.
     #[must_use]
     pub fn pin_set(&self) -> PinSet {
-        PinSet { client: self.clone(), terms: PinTerms::default() }
+        PinSet { client: self.clone(), terms: PinOwnerAndLifetime::default() }
     }
 }
 
@@ -78,7 +78,7 @@ impl PinSet {
         }
         options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;
         self.terms.owner.as_deref().map_or(Ok(()), check)?;
-        let change = if self.terms == PinTerms::default() {
+        let change = if self.terms == PinOwnerAndLifetime::default() {
             DagChange::AddPin(root.clone(), options.clone())
         } else {
             DagChange::AddPinWith(root.clone(), options.clone(), self.terms.clone())
@@ -119,7 +119,7 @@ impl PinSet {
 }
 
 #[async_trait]
-impl PinTarget for PinSet {
+impl PinningBackend for PinSet {
     type Import = ScopedImport;
     type Options = PinOptions;
     type Error = DagError;

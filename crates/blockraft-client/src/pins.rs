@@ -1,9 +1,9 @@
 //! Garbage collection, and the code that all requests about pins, imports and references share.
 
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 pub use blockraft_protocol::client::PinOutcome;
-use blockraft_protocol::client::dag::{CollectPurpose, DagNodeId, GarbageSurvey, GcSweep};
+use blockraft_protocol::client::dag::{DagNodeId, GcPageResult, GcRunMode, UnpinnedBlockSummary};
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
 use blockraft_protocol::client::{Consistency, DagChange, DagOperation, DagResult, GiveUpReason};
 use blockraft_types::NodeId;
@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::client::Client;
 use crate::get::GetError;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{AskError, MemberResponse, RequestKind};
+use crate::pool::{ClusterRequestError, MemberResponse, RequestKind};
 use crate::unavailable::Unavailable;
 
 /// A page of unpinned blocks that were collected, or counted.
@@ -110,7 +110,7 @@ impl Client {
     /// # Errors
     ///
     /// [`DagError`].
-    pub async fn collect(&self, after: Option<Multihash>, purpose: CollectPurpose) -> Result<GcPage, DagError> {
+    pub async fn collect(&self, after: Option<Multihash>, purpose: GcRunMode) -> Result<GcPage, DagError> {
         let operation = DagOperation::Collect { after, limit: PAGE, purpose };
         match self.ask_dag(operation).await? {
             MemberResponse { result: DagResult::Collected { blocks, bytes, next }, node } => {
@@ -128,7 +128,7 @@ impl Client {
     /// # Errors
     ///
     /// [`DagError`].
-    pub async fn sweep(&self, after: Option<Multihash>) -> Result<GcSweep, DagError> {
+    pub async fn sweep(&self, after: Option<Multihash>) -> Result<GcPageResult, DagError> {
         match self.ask_dag(DagOperation::Sweep { after }).await? {
             // Reject a cursor that doesn't advance, or the listing would never end.
             MemberResponse { result: DagResult::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
@@ -147,7 +147,7 @@ impl Client {
     /// # Errors
     ///
     /// [`DagError`].
-    pub async fn survey(&self, after: Option<Multihash>) -> Result<GarbageSurvey, DagError> {
+    pub async fn survey(&self, after: Option<Multihash>) -> Result<UnpinnedBlockSummary, DagError> {
         match self.ask_dag(DagOperation::Survey { after, limit: PAGE }).await? {
             MemberResponse { result: DagResult::Surveyed(survey), node } => {
                 // Reject a cursor that doesn't advance, or the listing would never end.
@@ -161,14 +161,16 @@ impl Client {
     /// The CID of a listed root. For the placeholder of an identity CID, the CID's bytes are read from the placeholder
     /// block.
     pub(crate) async fn pinned_cid(&self, root: DagNodeId) -> Result<Cid, DagError> {
-        if !IdentityPlaceholder::marks(root.codec) {
+        if !IdentityCidPlaceholder::marks(root.codec) {
             return Ok(cid(&root));
         }
         let block = Box::pin(self.get(root.multihash, Consistency::default())).await.map_err(|error| match error {
             GetError::Unavailable(unavailable) => DagError::Unavailable(unavailable),
             GetError::Refused { node, reason } => DagError::Refused { node, reason },
         })?;
-        Ok(block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
+        Ok(block
+            .and_then(|block| IdentityCidPlaceholder::identity_cid(&block, root.codec))
+            .unwrap_or_else(|| cid(&root)))
     }
 
     pub(crate) fn ask_dag(
@@ -178,7 +180,7 @@ impl Client {
         Box::pin(async move {
             let effect = match &operation {
                 // A retry that is applied late would undo the writes that came in between.
-                DagOperation::Sweep { .. } | DagOperation::Collect { purpose: CollectPurpose::Remove, .. } => {
+                DagOperation::Sweep { .. } | DagOperation::Collect { purpose: GcRunMode::Remove, .. } => {
                     RequestKind::Write
                 }
                 DagOperation::Pins { .. }
@@ -212,25 +214,27 @@ impl Client {
     }
 }
 
-fn map_response(asked: Result<MemberResponse<DagResult>, AskError>) -> Result<MemberResponse<DagResult>, DagError> {
+fn map_response(
+    asked: Result<MemberResponse<DagResult>, ClusterRequestError>,
+) -> Result<MemberResponse<DagResult>, DagError> {
     match asked.map_err(failure)? {
         MemberResponse { result: DagResult::MemberTooOld { node }, .. } => Err(DagError::MemberTooOld { node }),
         response => Ok(response),
     }
 }
 
-pub(crate) fn failure(error: AskError) -> DagError {
+pub(crate) fn failure(error: ClusterRequestError) -> DagError {
     match error {
-        AskError::Unavailable(unavailable) => DagError::Unavailable(unavailable),
-        AskError::Unknown { node } => DagError::Unknown { node },
-        AskError::Refused { node, reason: GiveUpReason::Malformed } => DagError::TooOld { node },
-        AskError::Refused { node, reason } => DagError::Refused { node, reason },
-        AskError::TooLarge(_) => unreachable!("DAG requests are far below the size limit"),
+        ClusterRequestError::Unavailable(unavailable) => DagError::Unavailable(unavailable),
+        ClusterRequestError::Unknown { node } => DagError::Unknown { node },
+        ClusterRequestError::Refused { node, reason: GiveUpReason::Malformed } => DagError::TooOld { node },
+        ClusterRequestError::Refused { node, reason } => DagError::Refused { node, reason },
+        ClusterRequestError::TooLarge(_) => unreachable!("DAG requests are far below the size limit"),
     }
 }
 
 pub(crate) const fn cid(dag_node: &DagNodeId) -> Cid {
-    Cid::v1(IdentityPlaceholder::unmarked(dag_node.codec), dag_node.multihash)
+    Cid::v1(IdentityCidPlaceholder::unmarked(dag_node.codec), dag_node.multihash)
 }
 
 fn first(missing: &[Cid]) -> String {

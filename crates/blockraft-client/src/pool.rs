@@ -17,9 +17,9 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::attempts::RetryState;
-use crate::config::{ClientOptions, UnlistedMembers};
+use crate::config::{ClientOptions, UnlistedMemberPolicy};
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
-use crate::duplicates::DuplicatePredictor;
+use crate::duplicates::DuplicateBlockPredictor;
 use crate::known_members::{ASKED_EVERY, KnownMembers};
 use crate::leader_route::LeaderRoute;
 use crate::member_handle::MemberHandle;
@@ -44,7 +44,7 @@ pub(crate) struct MemberPool {
     pub(crate) session: CurrentSession,
     /// Has a receiver for each scoped import that isn't ended yet.
     pub(crate) scoped_imports: watch::Sender<()>,
-    pub(crate) duplicates: DuplicatePredictor,
+    pub(crate) duplicates: DuplicateBlockPredictor,
     pub(crate) small_puts: WriteBatcher<Block, Result<PutOutcome, PutError>>,
     pub(crate) deletes: WriteBatcher<Multihash, Result<DeleteOutcome, DeleteError>>,
 }
@@ -84,7 +84,7 @@ pub(crate) struct MemberResponse<A = OperationResult> {
 
 /// Why a request failed, after all its attempts.
 #[derive(Clone, Debug)]
-pub(crate) enum AskError {
+pub(crate) enum ClusterRequestError {
     /// The request was not carried out.
     Unavailable(Unavailable),
     /// The request may have been carried out.
@@ -126,7 +126,7 @@ impl MemberPool {
             request_permits: Semaphore::new(options.requests_max.max(1)),
             session: CurrentSession::default(),
             scoped_imports: watch::Sender::new(()),
-            duplicates: DuplicatePredictor::default(),
+            duplicates: DuplicateBlockPredictor::default(),
             small_puts: WriteBatcher::default(),
             deletes: WriteBatcher::default(),
         }
@@ -186,7 +186,7 @@ impl MemberPool {
 
     /// Adopts the members and the leader that a node reports.
     pub(crate) fn learn(&self, status: &NodeStatus) {
-        if self.options.others == UnlistedMembers::Learn {
+        if self.options.others == UnlistedMemberPolicy::Learn {
             self.known_members.learn(status);
             self.leader_route.learn(status);
         }
@@ -219,7 +219,7 @@ impl MemberPool {
         operation: &'a Q,
         kind: RequestKind,
         attempts: &'a mut RetryState,
-    ) -> BoxFuture<'a, Result<MemberResponse<Q::Output>, AskError>> {
+    ) -> BoxFuture<'a, Result<MemberResponse<Q::Output>, ClusterRequestError>> {
         Box::pin(async move {
             let under_way = self.options.requests_max.saturating_sub(self.request_permits.available_permits());
             let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
@@ -266,18 +266,20 @@ impl MemberPool {
                             attempts.record_unknown(node);
                             attempts.failed(node, failure);
                         }
-                        RequestKind::Write => return Err(AskError::Unknown { node }),
+                        RequestKind::Write => return Err(ClusterRequestError::Unknown { node }),
                     },
                     Err(AttemptError::Refused(reason)) => {
-                        let refused = AskError::Refused { node, reason };
-                        return Err(attempts.unknown().map_or(refused, |node| AskError::Unknown { node }));
+                        let refused = ClusterRequestError::Refused { node, reason };
+                        return Err(attempts.unknown().map_or(refused, |node| ClusterRequestError::Unknown { node }));
                     }
-                    Err(AttemptError::TooLarge(error)) => return Err(AskError::TooLarge(Arc::new(error))),
+                    Err(AttemptError::TooLarge(error)) => return Err(ClusterRequestError::TooLarge(Arc::new(error))),
                 }
             }
             let unknown = attempts.unknown();
-            Err(unknown
-                .map_or_else(|| AskError::Unavailable(self.too_late(attempts)), |node| AskError::Unknown { node }))
+            Err(unknown.map_or_else(
+                || ClusterRequestError::Unavailable(self.too_late(attempts)),
+                |node| ClusterRequestError::Unknown { node },
+            ))
         })
     }
 

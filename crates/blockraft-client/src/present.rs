@@ -10,7 +10,7 @@ use blockraft_protocol::client::{GiveUpReason, Operation, UnverifiedBlock};
 use bytes::Bytes;
 
 use crate::attempts::RetryState;
-use crate::pool::{AskError, MemberPool, RequestKind};
+use crate::pool::{ClusterRequestError, MemberPool, RequestKind};
 
 impl MemberPool {
     /// The indices of blocks that are present already, in ascending order; empty if a presence query isn't worthwhile.
@@ -34,7 +34,7 @@ impl MemberPool {
                 Ok(_) => return asked,
                 // The blocks before the absent one are present, but as of an unknown position: the client asks again,
                 // without the absent block.
-                Err(AskError::Refused { reason: GiveUpReason::HashMismatch { number }, .. })
+                Err(ClusterRequestError::Refused { reason: GiveUpReason::HashMismatch { number }, .. })
                     if (number as usize) < asked.len() =>
                 {
                     asked.remove(number as usize);

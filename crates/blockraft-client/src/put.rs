@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::attempts::{LAST_RESPONSE_TIMEOUT, RetryState};
 use crate::batches::{self, RequestWeight};
 use crate::client::Client;
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::progress::BUCKET_DELAY_MAX;
 use crate::put::partial_outcomes::{OUTCOME_QUERY_TIME, PartialPutOutcomes};
 use crate::typed_request::SMALL_BYTES_MAX;
@@ -23,7 +23,7 @@ use crate::write_batcher::BatchedWriteKind;
 
 /// What to do when the response to a put is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnUnknownOutcome {
+pub enum UnknownOutcomePolicy {
     /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the deadline
     /// has passed.
     ///
@@ -47,18 +47,18 @@ impl Client {
     ///
     /// [`PutError`].
     pub async fn put(&self, block: Block) -> Result<PutOutcome, PutError> {
-        self.put_with(block, OnUnknownOutcome::default()).await
+        self.put_with(block, UnknownOutcomePolicy::default()).await
     }
 
     /// Puts a block; `on_unknown` decides what happens when the response is lost.
     ///
     /// # Errors
     ///
-    /// [`PutError`]; with [`OnUnknownOutcome::Resolve`], a lost response isn't an error if a later attempt gets a
+    /// [`PutError`]; with [`UnknownOutcomePolicy::Resolve`], a lost response isn't an error if a later attempt gets a
     /// response.
-    pub async fn put_with(&self, block: Block, on_unknown: OnUnknownOutcome) -> Result<PutOutcome, PutError> {
+    pub async fn put_with(&self, block: Block, on_unknown: UnknownOutcomePolicy) -> Result<PutOutcome, PutError> {
         let deadline = self.begin_write(&[*block.multihash()]).await.map_err(PutError::Unavailable)?;
-        if on_unknown == OnUnknownOutcome::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
+        if on_unknown == UnknownOutcomePolicy::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
             return SMALL_PUTS.carry_out(self, block, deadline).await;
         }
         // Boxed, or the future of every small put would be as large.
@@ -72,7 +72,7 @@ impl Client {
     pub async fn put_many(
         &self,
         blocks: Vec<Block>,
-        on_unknown: OnUnknownOutcome,
+        on_unknown: UnknownOutcomePolicy,
     ) -> Vec<Result<PutOutcome, PutError>> {
         let weight = |block: &Block| RequestWeight {
             header_bytes: block.multihash().as_bytes().len(),
@@ -101,7 +101,7 @@ impl Client {
     fn put_batch(
         &self,
         mut blocks: Vec<Block>,
-        on_unknown: OnUnknownOutcome,
+        on_unknown: UnknownOutcomePolicy,
         deadline: Instant,
     ) -> BoxFuture<'_, Vec<Result<PutOutcome, PutError>>> {
         Box::pin(async move {
@@ -111,7 +111,7 @@ impl Client {
             let mut attempts = RetryState::until(deadline);
             let started = Instant::now();
             for number in
-                self.pool.already_present(&blocks, on_unknown == OnUnknownOutcome::Resolve).await.into_iter().rev()
+                self.pool.already_present(&blocks, on_unknown == UnknownOutcomePolicy::Resolve).await.into_iter().rev()
             {
                 blocks.remove(number);
                 settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
@@ -119,11 +119,11 @@ impl Client {
             while !pending.is_empty() {
                 let unverified = || blocks.iter().cloned().map(Into::into).collect();
                 let response = match on_unknown {
-                    OnUnknownOutcome::Resolve => {
+                    UnknownOutcomePolicy::Resolve => {
                         let put_in = |request_id| Operation::PutInSession { request_id, blocks: unverified() };
                         let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
                         match self.pool.write_keeping_request_ids(&names, put_in, &mut attempts).await {
-                            Err((AskError::Unknown { node }, Some(begun)))
+                            Err((ClusterRequestError::Unknown { node }, Some(begun)))
                                 if (blocks.len() > 1 && attempts.was_told_unknown())
                                     || self.pool.full_since(started).is_some() =>
                             {
@@ -142,7 +142,7 @@ impl Client {
                             written => written.map_err(|(error, _)| error),
                         }
                     }
-                    OnUnknownOutcome::Surface => {
+                    UnknownOutcomePolicy::Surface => {
                         self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await
                     }
                 };
@@ -153,14 +153,18 @@ impl Client {
                         }
                     }
                     Ok(_) => unreachable!("the pool returns only responses that match the request type"),
-                    Err(AskError::Unavailable(why)) if Box::pin(self.is_behind_paced_puts(&why, started)).await => {
+                    Err(ClusterRequestError::Unavailable(why))
+                        if Box::pin(self.is_behind_paced_puts(&why, started)).await =>
+                    {
                         attempts = self.pool.attempts();
                     }
                     Err(error) => {
                         // After a refusal of one block, the others are put without it.
                         let named = match &error {
-                            AskError::Refused { reason: GiveUpReason::BlockTooLong { number, .. }, .. }
-                            | AskError::Refused { reason: GiveUpReason::HashMismatch { number }, .. } => {
+                            ClusterRequestError::Refused {
+                                reason: GiveUpReason::BlockTooLong { number, .. }, ..
+                            }
+                            | ClusterRequestError::Refused { reason: GiveUpReason::HashMismatch { number }, .. } => {
                                 Some(*number as usize).filter(|&number| number < pending.len())
                             }
                             _ => None,
@@ -193,7 +197,7 @@ static SMALL_PUTS: BatchedWriteKind<Client, Block, Result<PutOutcome, PutError>>
     write_batcher: |client| &client.pool.small_puts,
     name: |block| *block.multihash(),
     write: |client, blocks, deadline| {
-        async move { client.put_batch(blocks, OnUnknownOutcome::Resolve, deadline).await }.boxed()
+        async move { client.put_batch(blocks, UnknownOutcomePolicy::Resolve, deadline).await }.boxed()
     },
     overtime: LAST_RESPONSE_TIMEOUT.saturating_add(OUTCOME_QUERY_TIME),
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),
@@ -221,14 +225,14 @@ fn settle(outcomes: &mut [Option<Result<PutOutcome, PutError>>], index: usize, o
     }
 }
 
-fn put_error(error: AskError, block: &Block) -> PutError {
+fn put_error(error: ClusterRequestError, block: &Block) -> PutError {
     match error {
-        AskError::Unavailable(unavailable) => PutError::Unavailable(unavailable),
-        AskError::Unknown { node } => PutError::Unknown { node },
-        AskError::Refused { reason: GiveUpReason::BlockTooLong { bytes, bytes_max, .. }, .. } => {
+        ClusterRequestError::Unavailable(unavailable) => PutError::Unavailable(unavailable),
+        ClusterRequestError::Unknown { node } => PutError::Unknown { node },
+        ClusterRequestError::Refused { reason: GiveUpReason::BlockTooLong { bytes, bytes_max, .. }, .. } => {
             PutError::BlockTooLong { multihash: *block.multihash(), bytes, bytes_max }
         }
-        AskError::Refused { node, reason } => PutError::Refused { node, reason },
-        AskError::TooLarge(error) => PutError::TooLarge(error),
+        ClusterRequestError::Refused { node, reason } => PutError::Refused { node, reason },
+        ClusterRequestError::TooLarge(error) => PutError::TooLarge(error),
     }
 }

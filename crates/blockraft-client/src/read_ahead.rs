@@ -4,26 +4,26 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use crate::access::ClientAccess;
+use crate::access::ClientWithConsistency;
 
-impl ClientAccess {
+impl ClientWithConsistency {
     /// Returns a `BlockAccess` that prefetches, for long files. If the node has cold blocks, up to four further
     /// requests are in flight or buffered.
     #[must_use]
     pub fn reading_ahead(self) -> impl BlockAccess {
-        ReadAhead { access: self, is_cold: Arc::default(), groups: Mutex::default() }
+        BlockPrefetcher { access: self, is_cold: Arc::default(), groups: Mutex::default() }
     }
 }
 
 #[derive(Debug)]
-struct ReadAhead {
-    access: ClientAccess,
+struct BlockPrefetcher {
+    access: ClientWithConsistency,
     /// Whether the node has cold blocks. Queried at the first announcement, so a short file costs no extra request.
     is_cold: Arc<OnceCell<bool>>,
     groups: Mutex<Vec<Weak<PrefetchGroup>>>,
@@ -37,12 +37,12 @@ struct PrefetchGroup {
 }
 
 #[async_trait]
-impl BlockAccess for ReadAhead {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+impl BlockAccess for BlockPrefetcher {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.access.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let groups: Vec<Arc<PrefetchGroup>> = self.groups.lock().iter().filter_map(Weak::upgrade).collect();
         let mut found = Vec::new();
         let mut missing = Vec::new();
@@ -59,7 +59,7 @@ impl BlockAccess for ReadAhead {
         Ok(found.into_iter().map(|early| early.or_else(|| late.next().flatten())).collect())
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         self.access.has_blocks(names).await
     }
 
@@ -77,7 +77,7 @@ impl BlockAccess for ReadAhead {
     }
 }
 
-async fn get_early(access: ClientAccess, is_cold: Arc<OnceCell<bool>>, names: Vec<Multihash>) -> Arc<[Block]> {
+async fn get_early(access: ClientWithConsistency, is_cold: Arc<OnceCell<bool>>, names: Vec<Multihash>) -> Arc<[Block]> {
     let ask = || async {
         let status = access.client.bucket_status_of(access.client.pool.current()).await;
         status.is_ok_and(|status| status.traffic.cold_reads > 0)

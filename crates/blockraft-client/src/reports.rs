@@ -3,7 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_protocol::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
-use blockraft_protocol::health::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
+use blockraft_protocol::health::{ClockOffset, ClusterObservations, MissingReportReason, NodeObservation};
 use blockraft_types::{NodeId, Role};
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -52,13 +52,13 @@ async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> NodeOb
     }
 }
 
-fn why_silent(error: &StatusError) -> NoReport {
-    let StatusError::Unreachable(unreachable) = error else { return NoReport::Unreachable(None) };
+fn why_silent(error: &StatusError) -> MissingReportReason {
+    let StatusError::Unreachable(unreachable) = error else { return MissingReportReason::Unreachable(None) };
     match &unreachable.failure {
-        MemberFailureKind::OtherNode { found: NodeId(0) } => NoReport::NotAdmitted,
+        MemberFailureKind::OtherNode { found: NodeId(0) } => MissingReportReason::NotAdmitted,
         // The other members may know more.
-        MemberFailureKind::Connecting | MemberFailureKind::NoResponse => NoReport::Unreachable(None),
-        failure => NoReport::Unreachable(Some(failure.to_string())),
+        MemberFailureKind::Connecting | MemberFailureKind::NoResponse => MissingReportReason::Unreachable(None),
+        failure => MissingReportReason::Unreachable(Some(failure.to_string())),
     }
 }
 

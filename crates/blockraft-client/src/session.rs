@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{RequestId, RequestSequencer, Sequence, SessionId};
+use blockraft_types::{RequestId, RequestSequencer, SessionId, SessionSequenceNumber};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -23,7 +23,7 @@ pub(crate) struct Session {
 /// Commands that no caller waits for any more.
 #[derive(Debug)]
 struct AbandonedCommands {
-    last: Sequence,
+    last: SessionSequenceNumber,
     names: Vec<Multihash>,
 }
 
@@ -32,7 +32,7 @@ struct AbandonedCommands {
 #[derive(Debug)]
 pub(crate) struct PendingCommands {
     session: Arc<Session>,
-    first: Sequence,
+    first: SessionSequenceNumber,
     /// The block of each command.
     names: Vec<Multihash>,
     has_response: bool,
@@ -62,7 +62,7 @@ impl Session {
 
     fn must_wait(&self, names: &[Multihash]) -> bool {
         // No command has this sequence number, so the request id names the session's oldest command without a response.
-        let first_unanswered = self.sequencer.lock().request_id(Sequence(u64::MAX)).first_unanswered;
+        let first_unanswered = self.sequencer.lock().request_id(SessionSequenceNumber(u64::MAX)).first_unanswered;
         let is_ours = |abandoned: &AbandonedCommands| abandoned.names.iter().any(|name| names.contains(name));
         self.abandoned.lock().iter().any(|abandoned| first_unanswered <= abandoned.last && is_ours(abandoned))
     }
@@ -90,7 +90,7 @@ impl PendingCommands {
 impl Drop for PendingCommands {
     fn drop(&mut self) {
         if !self.has_response {
-            let last = Sequence(self.first.0 + (self.names.len() as u64).saturating_sub(1));
+            let last = SessionSequenceNumber(self.first.0 + (self.names.len() as u64).saturating_sub(1));
             let names = core::mem::take(&mut self.names);
             self.session.abandoned.lock().push(AbandonedCommands { last, names });
         }

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use crate::batches::{self, RequestWeight};
 use crate::client::Client;
-use crate::pool::{AskError, RequestKind};
+use crate::pool::{ClusterRequestError, RequestKind};
 use crate::target::BlockKey;
 use crate::unavailable::Unavailable;
 
@@ -98,11 +98,11 @@ fn length(presence: BlockPresence) -> Option<u32> {
     }
 }
 
-fn stat_error(error: AskError) -> StatError {
+fn stat_error(error: ClusterRequestError) -> StatError {
     match error {
-        AskError::Unavailable(unavailable) => StatError::Unavailable(unavailable),
-        AskError::Refused { node, reason } => StatError::Refused { node, reason },
-        AskError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
-        AskError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
+        ClusterRequestError::Unavailable(unavailable) => StatError::Unavailable(unavailable),
+        ClusterRequestError::Refused { node, reason } => StatError::Refused { node, reason },
+        ClusterRequestError::Unknown { .. } => unreachable!("reads are retried when their response is lost"),
+        ClusterRequestError::TooLarge(_) => unreachable!("batches are split to fit the request size limit"),
     }
 }

@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_protocol::client::{
-    GiveUpReason, NodeStatus, Operation, OperationResult, PutTimes, PutTimesRequest, Refusal, Response,
+    GiveUpReason, NodeStatus, Operation, OperationResult, PutStageLatencies, PutTimesRequest, Refusal, Response,
 };
 use blockraft_transport_quic::KeyFingerprint;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join_all};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
 use crate::client::Client;
-use crate::config::{MemberAddress, UnlistedMembers};
+use crate::config::{MemberAddress, UnlistedMemberPolicy};
 use crate::member_handle::MemberHandle;
 use crate::pool::{AttemptError, RequestKind};
 use crate::unavailable::{MemberFailure, MemberFailureKind};
@@ -61,7 +61,7 @@ impl Client {
     /// # Errors
     ///
     /// As [`status_of`](Self::status_of).
-    pub async fn put_times_of(&self, node: NodeId) -> Result<Option<PutTimes>, StatusError> {
+    pub async fn put_times_of(&self, node: NodeId) -> Result<Option<PutStageLatencies>, StatusError> {
         let slot = self.pool.known_members.slot(node).ok_or(StatusError::UnknownNode { node })?;
         let asking = timeout(self.pool.options.connect_time_max, put_times(&slot, self.pool.options.connect_time_max));
         asking.await.unwrap_or(Err(MemberFailureKind::NoResponse)).map_err(|failure| {
@@ -97,7 +97,7 @@ impl Client {
             }
         }
         asked.sort_by_key(|(member, _)| member.node);
-        if self.pool.options.others == UnlistedMembers::Learn
+        if self.pool.options.others == UnlistedMemberPolicy::Learn
             && let Some(newest) = furthest(&asked).and_then(|status| status.groups.first())
         {
             let named: BTreeSet<NodeId> = newest.members.iter().map(|member| member.node).collect();
@@ -108,7 +108,7 @@ impl Client {
 
     /// The validity period of a node's certificate; `None` unless the client is connected to the node.
     #[must_use]
-    pub fn certificate_of(&self, node: NodeId) -> Option<Validity> {
+    pub fn certificate_of(&self, node: NodeId) -> Option<CertificateValidity> {
         self.pool.known_members.slot(node)?.certificate_validity()
     }
 
@@ -143,11 +143,11 @@ impl Client {
     }
 }
 
-async fn put_times(slot: &MemberHandle, timeout: Duration) -> Result<Option<PutTimes>, MemberFailureKind> {
+async fn put_times(slot: &MemberHandle, timeout: Duration) -> Result<Option<PutStageLatencies>, MemberFailureKind> {
     let link = slot.link(timeout).await?;
     let (head, tail) = PutTimesRequest.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
     let (head, tail) = link.request(head, tail).await.map_err(|_| link.silence())?;
-    match PutTimes::decode_parts(head.clone(), tail.clone()) {
+    match PutStageLatencies::decode_parts(head.clone(), tail.clone()) {
         Ok(times) => Ok(Some(times)),
         Err(_) => match Response::decode_parts(head, tail) {
             Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => Ok(None),

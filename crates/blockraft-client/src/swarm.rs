@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::pins::{DagError, failure};
-use crate::pool::{AskError, AttemptError, MemberResponse, RequestKind};
+use crate::pool::{AttemptError, ClusterRequestError, MemberResponse, RequestKind};
 use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
@@ -122,7 +122,9 @@ impl Client {
                 Ok(MemberResponse { node, result }) => {
                     return Ok(MemberResponse { node, result: succeeded(node, result)? });
                 }
-                Err(AskError::TooLarge(error)) => return Err(SwarmError::Invalid { reason: error.to_string() }),
+                Err(ClusterRequestError::TooLarge(error)) => {
+                    return Err(SwarmError::Invalid { reason: error.to_string() });
+                }
                 Err(error) => return Err(failure(error).into()),
             };
             attempts.failed(node, MemberFailureKind::Declined { cause: cause.into() });

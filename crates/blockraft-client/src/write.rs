@@ -8,7 +8,7 @@ use blockraft_types::RequestId;
 use tokio::time::timeout_at;
 
 use crate::attempts::RetryState;
-use crate::pool::{AskError, MemberPool, MemberResponse, RequestKind};
+use crate::pool::{ClusterRequestError, MemberPool, MemberResponse, RequestKind};
 use crate::session::{PendingCommands, Session};
 use crate::typed_request::TypedRequest;
 
@@ -22,7 +22,7 @@ impl MemberPool {
         names: &[Multihash],
         operation: impl Fn(RequestId) -> Q,
         attempts: &mut RetryState,
-    ) -> Result<MemberResponse<Q::Output>, AskError> {
+    ) -> Result<MemberResponse<Q::Output>, ClusterRequestError> {
         self.write_keeping_request_ids(names, operation, attempts).await.map_err(|(error, _)| error)
     }
 
@@ -33,17 +33,19 @@ impl MemberPool {
         names: &[Multihash],
         operation: impl Fn(RequestId) -> Q,
         attempts: &mut RetryState,
-    ) -> Result<MemberResponse<Q::Output>, (AskError, Option<PendingCommands>)> {
+    ) -> Result<MemberResponse<Q::Output>, (ClusterRequestError, Option<PendingCommands>)> {
         loop {
             let session = self.session(attempts).await.map_err(|error| (error, None))?;
             let begun = timeout_at(attempts.deadline(), session.begin(names.to_vec())).await;
             let Ok(begun) = begun else {
-                return Err((AskError::Unavailable(self.too_late(attempts)), None));
+                return Err((ClusterRequestError::Unavailable(self.too_late(attempts)), None));
             };
             let request_id = begun.request_id();
             match self.ask(&operation(request_id), RequestKind::Repeatable, attempts).await {
                 // After an earlier attempt with an unknown outcome, the error would be `Unknown`.
-                Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => self.forget(&session).await,
+                Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
+                    self.forget(&session).await
+                }
                 Ok(response) => {
                     begun.mark_responded(request_id);
                     return Ok(response);
@@ -54,9 +56,9 @@ impl MemberPool {
     }
 
     /// The current session, opened if necessary.
-    async fn session(self: &Arc<Self>, attempts: &mut RetryState) -> Result<Arc<Session>, AskError> {
+    async fn session(self: &Arc<Self>, attempts: &mut RetryState) -> Result<Arc<Session>, ClusterRequestError> {
         let Ok(mut current) = timeout_at(attempts.deadline(), self.session.0.lock()).await else {
-            return Err(AskError::Unavailable(self.too_late(attempts)));
+            return Err(ClusterRequestError::Unavailable(self.too_late(attempts)));
         };
         if let Some(session) = &*current {
             return Ok(Arc::clone(session));

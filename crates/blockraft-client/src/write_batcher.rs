@@ -55,7 +55,7 @@ struct BatcherState<T, O> {
     is_one_more: bool,
     /// When a write last waited for [`WAIT_MAX`].
     late_at: Option<Instant>,
-    shared: Vec<SharedRequest>,
+    shared: Vec<SharedBatchRequest>,
 }
 
 /// A write that waits for a request.
@@ -70,7 +70,7 @@ struct QueuedWrite<T, O> {
 
 /// A request in flight for several callers, with the writes `first` to `last`.
 #[derive(Debug)]
-struct SharedRequest {
+struct SharedBatchRequest {
     first: u64,
     last: u64,
     /// The blocks of abandoned writes. The request still carries them, because it continues for the other callers.
@@ -94,7 +94,7 @@ struct BatchSender<C: BatchingClient, T: Send + 'static, O: Send + 'static> {
 }
 
 /// A caller whose write waits or is part of a shared request. Dropping the caller abandons the write.
-struct WriteCaller<'a, T, O> {
+struct BatchedWriteGuard<'a, T, O> {
     write_batcher: &'a WriteBatcher<T, O>,
     number: u64,
     name: Multihash,
@@ -127,7 +127,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
                 let mut outcomes = (self.write)(client.clone(), vec![item], deadline).await;
                 return outcomes.pop().expect("one write has one outcome");
             }
-            Err(number) => WriteCaller { write_batcher, number, name },
+            Err(number) => BatchedWriteGuard { write_batcher, number, name },
         };
         if write_batcher.is_one_more_full() {
             tokio::spawn(BatchSender::new(client.clone(), self).run());
@@ -256,7 +256,7 @@ impl<T, O> WriteBatcher<T, O> {
             state.requests -= 1;
             return None;
         };
-        state.shared.push(SharedRequest { first, last, abandoned: Vec::new() });
+        state.shared.push(SharedBatchRequest { first, last, abandoned: Vec::new() });
         Some((first, state.waiting.drain(..count).collect()))
     }
 
@@ -310,14 +310,14 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSend
     }
 }
 
-impl<T, O> Drop for WriteCaller<'_, T, O> {
+impl<T, O> Drop for BatchedWriteGuard<'_, T, O> {
     fn drop(&mut self) {
         let mut state = self.write_batcher.state.lock();
         if let Some(index) = state.queue_index_of(self.number) {
             state.waiting.remove(index);
             return;
         }
-        let is_ours = |shared: &&mut SharedRequest| (shared.first..=shared.last).contains(&self.number);
+        let is_ours = |shared: &&mut SharedBatchRequest| (shared.first..=shared.last).contains(&self.number);
         // Ended requests are no longer in the list.
         if let Some(shared) = state.shared.iter_mut().find(is_ours) {
             shared.abandoned.push(self.name);

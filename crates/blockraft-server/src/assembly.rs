@@ -9,9 +9,11 @@ use blockraft_blocks::BlockStore;
 use blockraft_catalog::{Catalog, Table};
 use blockraft_driver::RaftConfig;
 use blockraft_log::LogStore;
-use blockraft_node::internal::{ConsensusLoop, start_with_fence};
-use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_node::internal::{ConsensusLoopPlacement, start_with_fence};
+use blockraft_node::{
+    BucketOpener, Identity, Node, NodeConfig, Origin, Parts, StartError, TieringPolicy, WIRE_VERSIONS,
+};
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_peers::known_members::{KnownMembers, membership_at_start};
 use blockraft_peers::{RemovalFence, high_water_file};
 use blockraft_table_rocksdb::DatabaseHealth;
@@ -25,18 +27,18 @@ use tracing::{info, warn};
 
 use crate::address::NO_PEERS;
 use crate::address_file::MemberAddresses;
-use crate::bucket::opener::DefaultOpener;
+use crate::bucket::opener::DefaultBucketOpener;
 use crate::data_dir::DataDir;
-use crate::error::{ErrorKind, OrKind, Removed, ServerError};
-use crate::history::second_cluster::ObservedPolicy;
-use crate::parts::custom::{CustomParts, TransportContext};
+use crate::error::{ErrorKind, Removed, ResultErrorKindExt, ServerError};
+use crate::history::second_cluster::PeerIdRecordingPolicy;
+use crate::parts::custom::{CustomNodeComponents, TransportContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::stores::{OpenedStores, StoreLimits};
 use crate::rebuild::watch::demand_rebuild;
-use crate::rehearsal::{self, ReadOnly};
-use crate::scrub_file::ScrubFile;
+use crate::rehearsal::{self, ReadOnlyBucketWrapper};
+use crate::scrub_file::ScrubCheckpointFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
-use crate::stored_fence::StoredFence;
+use crate::stored_fence::StoredBucketFence;
 use crate::{address_file, revoked_keys};
 
 /// A started node, with the other parts that were opened for it.
@@ -54,10 +56,10 @@ pub(crate) struct AssembledNode {
     pub(crate) addresses: BTreeMap<NodeId, SocketAddr>,
     /// The revoked keys that the data directory listed.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
-    pub(crate) scrub_file: ScrubFile,
+    pub(crate) scrub_file: ScrubCheckpointFile,
     pub(crate) file_watch: Arc<FileWatch>,
     /// The default bucket opener. It has no threads if the program supplies its own opener.
-    pub(crate) default_opener: DefaultOpener,
+    pub(crate) default_opener: DefaultBucketOpener,
     pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
     pub(crate) is_rehearsal: bool,
 }
@@ -67,26 +69,26 @@ pub(crate) async fn assemble(
     directory: &Arc<DataDir>,
     settings: &Settings,
     raft: Option<RaftConfig>,
-    cold: ColdPolicy,
+    cold: TieringPolicy,
     cache_bytes: Option<u64>,
-    default_opener: DefaultOpener,
-    custom: CustomParts,
+    default_opener: DefaultBucketOpener,
+    custom: CustomNodeComponents,
 ) -> Result<(AssembledNode, ClientListener), ServerError> {
     let file = &directory.identity;
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
+    let stored_fence = StoredBucketFence::read(directory).or_kind(ErrorKind::Storage)?;
     let limits = StoreLimits { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { limits.reserve_or_default() };
     let mut opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let is_rehearsal = rehearsal::is_marked(directory).or_kind(ErrorKind::Storage)?;
     if is_rehearsal {
         warn!("serving_rehearsal");
-        opener = Arc::new(ReadOnly(opener));
+        opener = Arc::new(ReadOnlyBucketWrapper(opener));
     }
     let OpenedStores { log, blocks, table, file_watch, record, damage, catalog_health } =
         OpenedStores::open(directory, custom.stores, &config, limits).await?;
-    let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
+    let (scrub_file, mut checkpoint) = ScrubCheckpointFile::open(directory.path());
     // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
     checkpoint.note_report(damage.as_deref());
     if damage.is_some() {
@@ -105,7 +107,7 @@ pub(crate) async fn assemble(
     let address =
         file.itself().context("the node is missing from its own member list").or_kind(ErrorKind::Storage)?.address;
     let policy = Arc::new(KnownMembers::new(membership));
-    let observed = Arc::new(ObservedPolicy::new(Arc::<KnownMembers>::clone(&policy)));
+    let observed = Arc::new(PeerIdRecordingPolicy::new(Arc::<KnownMembers>::clone(&policy)));
     let bound = QuicTransport::bind(QuicConfig {
         listen: listen_address(settings, address, is_rehearsal)?,
         credentials: directory.credentials.clone(),
@@ -115,7 +117,7 @@ pub(crate) async fn assemble(
         boot,
         reset_key: directory.reset_key.clone(),
         wire_versions: if is_rehearsal || custom.transport.is_some() { NO_PEERS } else { WIRE_VERSIONS },
-        policy: Arc::<ObservedPolicy>::clone(&observed),
+        policy: Arc::<PeerIdRecordingPolicy>::clone(&observed),
         limits: QuicLimits::default(),
     });
     let (quic, clients) = bound.or_kind(ErrorKind::Network)?;
@@ -131,7 +133,11 @@ pub(crate) async fn assemble(
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
             info!("opened_custom_transport");
-            transport = Arc::new(GuardedTransport::new(inner, Arc::<ObservedPolicy>::clone(&observed), WIRE_VERSIONS));
+            transport = Arc::new(AdmittedPeersTransport::new(
+                inner,
+                Arc::<PeerIdRecordingPolicy>::clone(&observed),
+                WIRE_VERSIONS,
+            ));
         }
         for (node, address) in peers {
             transport.set_peer(node, Some(address));
@@ -253,10 +259,10 @@ async fn start_node(
     let threads = runtime.metrics().num_workers();
     let consensus = if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
         info!(threads, consensus = "task", "chose_threads");
-        ConsensusLoop::Task
+        ConsensusLoopPlacement::Task
     } else {
         info!(threads, consensus = "thread", "chose_threads");
-        ConsensusLoop::Thread
+        ConsensusLoopPlacement::Thread
     };
     match start_with_fence(config, parts, consensus, restore_fence).await {
         Err(StartError::Removed { node, index }) => Err(ErrorKind::Removed.because(Removed::ByEntry { node, index })),

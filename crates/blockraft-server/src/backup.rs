@@ -18,7 +18,7 @@ pub use new_bucket::BucketTakeover;
 pub(crate) use restore::restore_through;
 pub use restore::{RestoreOptions, RestoreOutcome, restore};
 pub use root::{RestoredPin, RootRestore, RootRestoreError};
-pub use source::ClusterSource;
+pub use source::ClusterBackupSource;
 
 pub use crate::bucket::key_file::s3_settings;
 pub use crate::bucket::opener::s3_opener;

@@ -26,26 +26,28 @@ use crate::bootstrap::vetoes;
 use crate::bootstrap::volume::MemberVolume;
 use crate::bootstrap::waiting;
 use crate::bucket::key_file::KeyFile;
-use crate::bucket::opener::DefaultOpener;
+use crate::bucket::opener::DefaultBucketOpener;
 use crate::certificates::{ADMIN_DIR, CaDirectory};
 use crate::client_records::replicate;
 use crate::cluster_settings::follower::{KnownSettings, SettingsFollower};
 use crate::cluster_settings::reporter::ListenerProblems;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
-use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError, blocking};
 use crate::file_access::{check_owner, is_absent, is_directory};
-use crate::history::undone_recovery::{ConnectionFiles, RecoveryGuard};
+use crate::history::undone_recovery::{ConnectionFiles, UndoneRecoveryDetector};
 use crate::http_server::KUBO_ADDRESSES;
 use crate::location::{self, SINGLE_NODE_ADDRESS};
-use crate::parts::custom::{CustomParts, PartError, RebuildTiming, StoreContext, TransportContext, opener};
+use crate::parts::custom::{
+    CatalogRebuildTiming, CustomNodeComponents, PartError, StoreContext, TransportContext, opener,
+};
 use crate::server::Server;
 use crate::settings::shared::EffectiveSettings;
 use crate::settings::sources::{LoadedSettings, SettingOverrides};
 use crate::settings::swarm::SwarmSettings;
 use crate::settings::{Report, ServiceSettings, Settings};
 use crate::supervisor::Supervisor;
-use crate::swarm::CheckedSwarm;
+use crate::swarm::ValidatedSwarmSettings;
 use crate::{address, http_server, rollback_verdict};
 
 /// The options of a [`Server`].
@@ -57,7 +59,7 @@ pub struct ServerBuilder {
     plan: Option<ClusterPlan>,
     settings_file: Option<PathBuf>,
     overrides: SettingOverrides,
-    custom: CustomParts,
+    custom: CustomNodeComponents,
     swarm_opener: Option<Arc<dyn SwarmOpener>>,
 }
 
@@ -71,7 +73,7 @@ impl Server {
             plan: None,
             settings_file: None,
             overrides: SettingOverrides::default(),
-            custom: CustomParts::default(),
+            custom: CustomNodeComponents::default(),
             swarm_opener: None,
         }
     }
@@ -106,7 +108,7 @@ impl ServerBuilder {
     /// The server then ends with [`ErrorKind::CatalogDamaged`]: start it again. By default the start rebuilds at once,
     /// and the cluster loses its leader if a majority does so.
     pub const fn rebuild_in_turn(mut self) -> Self {
-        self.custom.stores.rebuild = RebuildTiming::InTurn;
+        self.custom.stores.rebuild = CatalogRebuildTiming::InTurn;
         self
     }
 
@@ -303,7 +305,7 @@ impl ServerBuilder {
         &self,
         data_dir: Option<&Path>,
         LoadedSettings { settings, services, report }: &LoadedSettings,
-    ) -> Result<Option<CheckedSwarm>, ServerError> {
+    ) -> Result<Option<ValidatedSwarmSettings>, ServerError> {
         let check = || {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
                 return Err(anyhow!("disk_reserve_bytes is a setting of the default block store: remove the setting"));
@@ -318,7 +320,11 @@ impl ServerBuilder {
             if let Some(((file, _), data_dir)) = denylist.zip(data_dir) {
                 file.check_in(data_dir)?;
             }
-            services.swarm.clone().map(|swarm| CheckedSwarm::new(swarm, self.swarm_opener.clone())).transpose()
+            services
+                .swarm
+                .clone()
+                .map(|swarm| ValidatedSwarmSettings::new(swarm, self.swarm_opener.clone()))
+                .transpose()
         };
         check().map_err(|error| ErrorKind::Configuration.because(report.blame(error)))
     }
@@ -357,7 +363,7 @@ impl ServerBuilder {
         path: PathBuf,
         settings: Settings,
         services: ServiceSettings,
-        swarm: Option<CheckedSwarm>,
+        swarm: Option<ValidatedSwarmSettings>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
         // Read the list again, because the bootstrap may have taken a long time.
@@ -375,7 +381,7 @@ impl ServerBuilder {
         let own = EffectiveSettings::of(&services);
         let dir = path.clone();
         let known = blocking(move || Ok(KnownSettings::read(&dir, own))).await?;
-        let default_opener = DefaultOpener::new(&path);
+        let default_opener = DefaultBucketOpener::new(&path);
         let raft = self.overrides.raft;
         let cache = services.database_cache_bytes;
         let assembled = assemble(&directory, &settings, raft, known.cold(), cache, default_opener, self.custom).await;
@@ -396,7 +402,7 @@ impl ServerBuilder {
         let id = file.node;
         let renew_from = services.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
         let files = ConnectionFiles { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
-        let recovery_guard = (!assembled.is_rehearsal).then(|| RecoveryGuard { node: node.clone(), files });
+        let recovery_guard = (!assembled.is_rehearsal).then(|| UndoneRecoveryDetector { node: node.clone(), files });
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
         if let Some(guard) = recovery_guard {
             Box::pin(guard.check_at_start()).await;

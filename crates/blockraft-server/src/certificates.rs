@@ -8,9 +8,9 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use blockraft_client::{ClientConfig, LoadError, MemberAddress, SaveError};
+use blockraft_client::{ClientConfig, LoadCredentialsError, MemberAddress, SaveCredentialsError};
 use blockraft_input::text;
-use blockraft_transport_quic::pki::authority::{IssueError, Validity};
+use blockraft_transport_quic::pki::authority::{CertificateValidity, IssueCertificateError};
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use blockraft_transport_quic::{Authority, ClientName, Credentials, KeyFingerprint, Subject, held_certificates};
@@ -18,7 +18,7 @@ use blockraft_types::{ClusterId, NodeId};
 use thiserror::Error;
 
 use crate::bootstrap_record::{BootstrapRecord, BootstrapRecordError};
-use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
+use crate::client_records::record::{COPY, CopiedClientRecord, IssuedKeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
 use crate::{address_file, durable_file, file_access};
 
@@ -37,7 +37,7 @@ pub struct IssuedClient {
     /// The client's name.
     pub name: ClientName,
     /// The validity period of the client's newest certificate.
-    pub validity: Validity,
+    pub validity: CertificateValidity,
     /// The authority that signed the newest certificate.
     pub signer: SigningAuthority,
 }
@@ -65,19 +65,19 @@ pub enum CertificateError {
     Authority(#[from] ReadSecretError),
     /// No certificate could be made.
     #[error("making a certificate")]
-    Issue(#[from] IssueError),
+    Issue(#[from] IssueCertificateError),
     /// The data directory can't be read.
     #[error("reading the node's identity")]
     Node(#[from] DataDirError),
     /// The client's credentials directory can't be read.
     #[error("reading the client's identity")]
-    Client(#[from] LoadError),
+    Client(#[from] LoadCredentialsError),
     /// A certificate is damaged or names no subject.
     #[error("reading a certificate")]
     Credentials(#[from] CredentialsError),
     /// The client's credentials directory can't be written.
     #[error("writing the client credentials")]
-    Save(#[from] SaveError),
+    Save(#[from] SaveCredentialsError),
     /// The authority belongs to another cluster.
     #[error("{} belongs to cluster {found}, and the CA to cluster {authority}", path.display())]
     OtherCluster {
@@ -166,7 +166,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// See [`CertificateError`].
-    pub fn renew_authority(&mut self) -> Result<Validity, CertificateError> {
+    pub fn renew_authority(&mut self) -> Result<CertificateValidity, CertificateError> {
         let _lock = self.lock()?;
         self.authority = self.authority.succeed()?;
         self.write_authority()?;
@@ -177,7 +177,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// The certificate can't be read.
-    pub fn authority_validity(&self) -> Result<Validity, CertificateError> {
+    pub fn authority_validity(&self) -> Result<CertificateValidity, CertificateError> {
         let authority_pem = self.authority.certificate_pem().to_owned();
         let trusted = Credentials { certificate_pem: String::new(), key_pem: String::new(), authority_pem };
         Ok(trusted.authority_validity()?)
@@ -235,7 +235,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// See [`CertificateError`].
-    pub fn renew_node(&self, path: &Path) -> Result<(NodeId, Validity), CertificateError> {
+    pub fn renew_node(&self, path: &Path) -> Result<(NodeId, CertificateValidity), CertificateError> {
         let NodeFile { cluster, node, incarnation, .. } = NodeFile::read(path)?;
         self.check_cluster(path, cluster)?;
         let credentials = self.authority.issue(&Subject::Node { cluster, node, incarnation })?;
@@ -328,7 +328,7 @@ impl CaDirectory {
     /// Lists each client with its newest key that isn't `ignored`, from this directory or from `copied`.
     fn clients_by(
         &self,
-        copied: impl Iterator<Item = KeyRecord>,
+        copied: impl Iterator<Item = IssuedKeyRecord>,
         ignored: &BTreeSet<KeyFingerprint>,
     ) -> Result<Vec<IssuedClient>, CertificateError> {
         let mut records = Vec::new();
@@ -341,7 +341,7 @@ impl CaDirectory {
         }
         let mut newest = BTreeMap::<ClientName, IssuedClient>::new();
         let current = self.authority.key_fingerprint();
-        for KeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
+        for IssuedKeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
             let signer =
                 if issuer == Some(current) { SigningAuthority::Authority } else { SigningAuthority::Predecessor };
             let rank = |client: &IssuedClient| (client.validity.until, client.signer == SigningAuthority::Authority);
@@ -354,7 +354,7 @@ impl CaDirectory {
     }
 
     /// The keys that this directory has issued in its cluster, and the key of its `admin` credentials.
-    pub(crate) fn key_records(&self) -> Result<(Vec<KeyRecord>, Option<KeyFingerprint>), CertificateError> {
+    pub(crate) fn key_records(&self) -> Result<(Vec<IssuedKeyRecord>, Option<KeyFingerprint>), CertificateError> {
         let mut records = Vec::new();
         let mut admin = None;
         for path in self.certificate_files()? {
@@ -382,17 +382,17 @@ impl CaDirectory {
     }
 
     /// The client certificates in a PEM text, each with its cluster.
-    fn records_in(&self, pem: &str) -> impl Iterator<Item = (ClusterId, KeyRecord)> {
+    fn records_in(&self, pem: &str) -> impl Iterator<Item = (ClusterId, IssuedKeyRecord)> {
         held_certificates(pem).into_iter().filter_map(|held| {
             let Subject::Client { cluster, name } = held.subject else { return None };
             let shown = Credentials { certificate_pem: held.pem, key_pem: String::new(), authority_pem: String::new() };
             let issuer = self.authority.has_issued(&shown).then(|| self.authority.key_fingerprint());
-            Some((cluster, KeyRecord { name, key: held.key, validity: held.validity, issuer }))
+            Some((cluster, IssuedKeyRecord { name, key: held.key, validity: held.validity, issuer }))
         })
     }
 
     /// The records of all members, as the member of this volume last copied them.
-    pub(crate) fn copied_records(&self) -> Result<Vec<CopiedRecord>, CertificateError> {
+    pub(crate) fn copied_records(&self) -> Result<Vec<CopiedClientRecord>, CertificateError> {
         Ok(decode_copy(&read_if_present(&self.path.join(ISSUED).join(COPY))?))
     }
 

@@ -25,7 +25,7 @@ use blockraft_types::NodeId;
 
 use crate::bootstrap::volume::MemberVolume;
 use crate::certificates::CaDirectory;
-use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
+use crate::client_records::record::{ADMIN, IN_USE, IssuedKeyRecord, KEYS};
 use crate::own_references::list_through;
 
 /// The unexpired keys that any member has issued under `name`, except the `admin` keys that members' volumes hold now.
@@ -38,7 +38,8 @@ pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<Ke
     let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
     let in_use: BTreeSet<_> =
         in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();
-    let records = listing.iter().filter_map(|(key, target)| KeyRecord::of_reference(&format!("{name}/{key}"), target));
+    let records =
+        listing.iter().filter_map(|(key, target)| IssuedKeyRecord::of_reference(&format!("{name}/{key}"), target));
     Ok(records.filter(|it| it.validity.days_left() >= 0 && !in_use.contains(&it.key)).map(|it| it.key).collect())
 }
 

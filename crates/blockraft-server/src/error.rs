@@ -4,7 +4,7 @@ use core::fmt;
 use std::error::Error;
 
 use blockraft_log_rocksdb::OpenError;
-use blockraft_node_core::member::lost_tail::LostTailError;
+use blockraft_node_core::member::lost_tail::LostLogTailError;
 use blockraft_types::{LogIndex, NodeId};
 use thiserror::Error;
 
@@ -127,7 +127,7 @@ impl ErrorKind {
             Some(DataDirError::Locked { .. }) => Some(Self::Locked),
             _ if cause.is::<Removed>() => Some(Self::Removed),
             _ if cause.is::<SettingsError>() => Some(Self::Configuration),
-            _ if matches!(cause.downcast_ref(), Some(LostTailError::NoQuorum { .. })) => Some(Self::LogDamaged),
+            _ if matches!(cause.downcast_ref(), Some(LostLogTailError::NoQuorum { .. })) => Some(Self::LogDamaged),
             _ => cause.downcast_ref().is_some_and(OpenError::is_damage).then_some(Self::LogDamaged),
         })
     }
@@ -140,11 +140,11 @@ impl ErrorKind {
 }
 
 /// [`ErrorKind::because`] for results.
-pub(crate) trait OrKind<T> {
+pub(crate) trait ResultErrorKindExt<T> {
     fn or_kind(self, kind: ErrorKind) -> Result<T, ServerError>;
 }
 
-impl<T, E: Into<anyhow::Error>> OrKind<T> for Result<T, E> {
+impl<T, E: Into<anyhow::Error>> ResultErrorKindExt<T> for Result<T, E> {
     fn or_kind(self, kind: ErrorKind) -> Result<T, ServerError> {
         self.map_err(|cause| kind.because(cause))
     }

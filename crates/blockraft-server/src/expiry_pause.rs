@@ -7,15 +7,17 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use blockraft_catalog::batch::decode;
-use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
+use blockraft_catalog::settings_records::{PIN_EXPIRY_PAUSED, SETTINGS, SettingChunkId, SettingHeadRecord, cid_of};
 use blockraft_catalog::{
     AnyCommand, BatchBuilder, BatchLimits, Catalog, DagCommand, Label, ReferenceChange, ReferenceTarget,
     RequestCommand, Table,
 };
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
-use blockraft_log::{Anchor, Batch, LogStore};
+use blockraft_log::{Anchor, LogStore, LogWriteBatch};
 use blockraft_node::forced_recovery::StoppedMember;
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, PersistNumber, PersistTicket, Position};
+use blockraft_types::{
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, PersistBatchNumber, PersistTicket, Position,
+};
 
 /// Pauses expiry in a restored catalog that has no log yet, if any pin expires.
 pub(crate) fn after_restore(catalog: &mut Catalog<Arc<dyn Table>>) -> Result<(), anyhow::Error> {
@@ -44,7 +46,10 @@ pub(crate) fn after_recovery(stopped: &StoppedMember<'_>, log: &mut dyn LogStore
         entries.iter().try_for_each(|entry| pause.follow(entry))?;
     }
     if let Some(entry) = pause.entry()? {
-        log.persist(vec![Batch { entries: vec![entry], ..Batch::new(PersistTicket::new(group, PersistNumber(1))) }])?;
+        log.persist(vec![LogWriteBatch {
+            entries: vec![entry],
+            ..LogWriteBatch::new(PersistTicket::new(group, PersistBatchNumber(1)))
+        }])?;
     }
     Ok(())
 }
@@ -94,8 +99,8 @@ impl ExpiryPauseState {
 
     fn entry(self) -> Result<Option<Entry>, anyhow::Error> {
         let Self { after, is_needed: true, name, heads } = self else { return Ok(None) };
-        let run = StoredChunk { generation: after.position.index.0, bytes: VALUE.len() };
-        let head = cid_of(&KeyRecord { claimed: run.generation, value: Some(vec![run]) });
+        let run = SettingChunkId { generation: after.position.index.0, bytes: VALUE.len() };
+        let head = cid_of(&SettingHeadRecord { claimed: run.generation, value: Some(vec![run]) });
         let part = (Label::new(run.part_name(PIN_EXPIRY_PAUSED, 0))?, None, cid_of(&VALUE));
         let heads = heads.into_iter().map(|expected| (name.clone(), expected, head.clone()));
         let changes = [part].into_iter().chain(heads);
@@ -125,7 +130,7 @@ pub(crate) fn entry_after(after: Anchor, batch: BatchBuilder) -> Result<Entry, a
     let body = batch.finish();
     let position = Position { index: after.position.index.next(), ..after.position };
     let length = u32::try_from(body.len())?;
-    let head = EntryHead::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(after.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
     Ok(Entry { head, body })
 }
 

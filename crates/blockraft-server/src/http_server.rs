@@ -19,13 +19,13 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use crate::settings::ServiceSettings;
-use crate::side_threads::SideThreads;
+use crate::side_threads::BackgroundRuntime;
 
 /// The running HTTP server, which has threads if it has an address.
 pub(crate) struct HttpService {
     pub(crate) api: Option<SocketAddr>,
     pub(crate) gateway: Option<SocketAddr>,
-    pub(crate) threads: Option<SideThreads>,
+    pub(crate) threads: Option<BackgroundRuntime>,
     pub(crate) drain: ConnectionDrain,
     /// The members' names that the console shows.
     pub(crate) names: watch::Sender<BTreeMap<NodeId, String>>,
@@ -54,7 +54,7 @@ pub(crate) async fn start(
         tokio::spawn(serving);
         return Ok(HttpService { api, gateway, threads: None, drain, names });
     }
-    let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
+    let threads = BackgroundRuntime::run(serving).context("starting the threads for HTTP")?;
     if let Some(certificate) = certificate {
         threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
     }

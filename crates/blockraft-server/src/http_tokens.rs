@@ -1,7 +1,7 @@
 //! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Owner, ReferenceTarget, Reserved};
+use blockraft_catalog::{Owner, ReferenceTarget, ReservedReferenceKind};
 use blockraft_client::{Client, Consistency, DagError, ListedReference, OwnerUpdate, ReferenceChange};
 use blockraft_node::token::{TOKENS, Token, TokenName, TokenScope};
 use futures::stream::{self, BoxStream};
@@ -104,7 +104,7 @@ async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)
 
 /// Sets the marker that keeps tokens required on loopback after the last token is revoked.
 async fn require_tokens(client: &Client) -> Result<(), DagError> {
-    let name = Reserved::TokensRequired.prefix();
+    let name = ReservedReferenceKind::TokensRequired.prefix();
     if client.reference(name, Consistency::Linearizable).await?.is_some() {
         return Ok(());
     }

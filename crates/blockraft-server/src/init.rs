@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_transport::PeerAddress;
-use blockraft_transport_quic::pki::authority::{IssueError, SUBJECT_DAYS, Validity};
+use blockraft_transport_quic::pki::authority::{CertificateValidity, IssueCertificateError, SUBJECT_DAYS};
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_transport_quic::{Authority, ClientName, Subject};
 use blockraft_types::{ClusterId, Incarnation, NodeId};
@@ -89,7 +89,7 @@ pub enum InitError {
     },
     /// A certificate couldn't be issued.
     #[error("issuing certificates")]
-    Issue(#[from] IssueError),
+    Issue(#[from] IssueCertificateError),
     /// A directory couldn't be made.
     #[error(transparent)]
     Directory(#[from] DataDirError),
@@ -183,9 +183,9 @@ pub(crate) fn form_with(
 
 /// The validity of a member's first certificate. The members' expiry dates are 30 days apart, so that a missed renewal
 /// stops a single node, and not the cluster.
-pub(crate) fn first_validity(node: NodeId) -> Validity {
+pub(crate) fn first_validity(node: NodeId) -> CertificateValidity {
     let earlier = u32::try_from(node.0).unwrap_or(0).saturating_mul(DAYS_BETWEEN_ENDS);
-    Validity::starting_now(SUBJECT_DAYS.saturating_sub(earlier))
+    CertificateValidity::starting_now(SUBJECT_DAYS.saturating_sub(earlier))
 }
 
 /// Draws a random key for stateless resets.

@@ -1,6 +1,6 @@
 //! Divides the system's limit of open files among the parts of a node.
 
-use blockraft_blocks_segment::OpenFiles as StoreFiles;
+use blockraft_blocks_segment::OpenFileLimits as StoreFiles;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
@@ -9,14 +9,14 @@ use tracing::{info, warn};
 /// The remaining three eighths are for sockets, for files that are being read or written, and for the few files that a
 /// database has open beside its tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct OpenFiles {
+pub(crate) struct OpenFileLimits {
     /// Segments of the block store.
     pub(crate) segments: usize,
     /// Tables of each of the three databases: the log, the catalog, and the index of the block store.
     pub(crate) database: usize,
 }
 
-impl OpenFiles {
+impl OpenFileLimits {
     /// Raises this process's limit to the system's maximum, and divides the result.
     pub(crate) fn claim() -> Self {
         let limit = getrlimit(Resource::Nofile);

@@ -15,7 +15,7 @@ use blockraft_catalog::Catalog;
 use blockraft_catalog::tiering::BucketTier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_driver::SurvivorState;
-use blockraft_driver::forced_recovery::RecoveryPlan;
+use blockraft_driver::forced_recovery::ForcedRecoveryPlan;
 use blockraft_log::{Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::BucketOpener;
@@ -24,19 +24,19 @@ use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_table::KeyRange;
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
-use crate::backup::repository::{BackupManifest, IntactSearchOptions, Repository};
+use crate::backup::repository::{BackupManifest, IntactBackupSearchOptions, Repository};
 use crate::bootstrap::volume::MemberVolume;
-use crate::bucket::opener::DefaultOpener;
+use crate::bucket::opener::DefaultBucketOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
 use crate::history::former_members;
 use crate::rebuild::previous_stores;
-use crate::stored_fence::{self, StoredFence};
+use crate::stored_fence::{self, StoredBucketFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DataDirSurvey {
+pub struct DataDirStateSummary {
     /// The cluster.
     pub cluster: ClusterId,
     /// The remaining state.
@@ -49,7 +49,7 @@ pub struct RecoveryOutcome {
     /// The state of the directory before the recovery.
     pub before: SurvivorState,
     /// The executed plan.
-    pub plan: RecoveryPlan,
+    pub plan: ForcedRecoveryPlan,
 }
 
 /// The data directory on the volume `dir`, or else `dir` itself.
@@ -77,14 +77,14 @@ pub fn starts_with_secret(data_dir: &Path) -> bool {
 /// # Errors
 ///
 /// The path isn't a data directory, a process serves the directory, or the log or catalog can't be read.
-pub fn survey(path: &Path) -> Result<DataDirSurvey, anyhow::Error> {
+pub fn survey(path: &Path) -> Result<DataDirStateSummary, anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
     let genesis = directory.identity.genesis();
     let Ok(Some((stopped, log))) = before_rebuild(&directory, &genesis) else {
         return survey_present(&directory, &genesis);
     };
     let log = log.load(GROUP)?.context("the log saved before the rebuild is empty")?;
-    Ok(DataDirSurvey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
+    Ok(DataDirStateSummary { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
 /// The [newest intact](Repository::newest_intact) checkpoint or restore point in the bucket of a stopped node, if it is
@@ -98,8 +98,8 @@ pub async fn further_checkpoint(
     reach: Position,
 ) -> Result<Option<(BackupManifest, String)>, anyhow::Error> {
     let Some(dir) = bucket_prefix(path)? else { return Ok(None) };
-    let opener = DefaultOpener::new(path);
-    let search = IntactSearchOptions { beyond: Some(reach), ..IntactSearchOptions::default() };
+    let opener = DefaultBucketOpener::new(path);
+    let search = IntactBackupSearchOptions { beyond: Some(reach), ..IntactBackupSearchOptions::default() };
     let finding = async { Repository::new(opener.open(&dir).await?).newest_intact(&search).await };
     let found = finding.await;
     opener.stop().await;
@@ -155,19 +155,19 @@ fn before_rebuild<'a>(
     )
 }
 
-fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirSurvey, anyhow::Error> {
+fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirStateSummary, anyhow::Error> {
     let stopped = stopped(directory, &directory.catalog(), genesis)?;
     let mut bereft = None;
     let mut look = |_, left: &LogState| {
         bereft = Some(left.clone());
         Err("the log is only being inspected".into())
     };
-    let log = LogOfRecovery::open(directory, &stopped, &mut look);
+    let log = RecoverySourceLog::open(directory, &stopped, &mut look);
     let log = match bereft {
         Some(left) => left,
         None => log?.log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?,
     };
-    Ok(DataDirSurvey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
+    Ok(DataDirStateSummary { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
 /// Whether an earlier start found the data directory rolled back: another member has seen the node further ahead.
@@ -198,7 +198,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
             "node {by} has seen this node further ahead than its data directory is: recover node {by}, or name it as lost too"
         );
     }
-    if let Some(by) = StoredFence::read(&directory)?.by.filter(|by| !lost.contains(by)) {
+    if let Some(by) = StoredBucketFence::read(&directory)?.by.filter(|by| !lost.contains(by)) {
         bail!("node {by} has reported this node as removed: use the cluster of node {by}, or name it as lost too");
     }
     let genesis = directory.identity.genesis();
@@ -207,11 +207,11 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     let earlier = before_rebuild(&directory, &genesis)?;
     let goes_back = earlier.is_some();
     let (stopped, mut opened) = if let Some((stopped, log)) = earlier {
-        (stopped, LogOfRecovery { log, salvaged: None })
+        (stopped, RecoverySourceLog { log, salvaged: None })
     } else {
         let stopped = stopped(&directory, &directory.catalog(), &genesis)?;
         let mut may_go_on = |_, left: &LogState| Ok(stopped.survey(left)?.plan(lost).map(drop)?);
-        let opened = LogOfRecovery::open(&directory, &stopped, &mut may_go_on)?;
+        let opened = RecoverySourceLog::open(&directory, &stopped, &mut may_go_on)?;
         (stopped, opened)
     };
     let log = &mut opened.log;
@@ -262,7 +262,7 @@ pub fn is_rehearsal(path: &Path) -> Result<bool, anyhow::Error> {
 #[doc(hidden)]
 pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
     let directory = DataDir::open(path)?;
-    Ok(StoredFence::read(&directory)?.by)
+    Ok(StoredBucketFence::read(&directory)?.by)
 }
 
 /// Lets a stopped node rejoin its cluster after a mistaken forced recovery of another node has
@@ -279,7 +279,7 @@ pub fn lift_fence(path: &Path) -> Result<bool, anyhow::Error> {
 }
 
 /// The log of a stopped node; for a damaged log, a new log beside it with the salvaged entries.
-struct LogOfRecovery {
+struct RecoverySourceLog {
     log: RocksLog,
     salvaged: Option<SalvagedLog>,
 }
@@ -293,7 +293,7 @@ impl Drop for SalvagedLog {
     }
 }
 
-impl LogOfRecovery {
+impl RecoverySourceLog {
     fn open(
         directory: &DataDir,
         stopped: &StoppedMember<'_>,

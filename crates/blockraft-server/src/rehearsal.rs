@@ -28,17 +28,17 @@ pub(crate) fn is_marked(directory: &DataDir) -> Result<bool, anyhow::Error> {
 
 /// An opener or an object store that refuses every write.
 #[derive(Debug)]
-pub(crate) struct ReadOnly<T>(pub(crate) T);
+pub(crate) struct ReadOnlyBucketWrapper<T>(pub(crate) T);
 
 #[async_trait]
-impl BucketOpener for ReadOnly<Arc<dyn BucketOpener>> {
+impl BucketOpener for ReadOnlyBucketWrapper<Arc<dyn BucketOpener>> {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        Ok(Arc::new(ReadOnly(self.0.open(address).await?)))
+        Ok(Arc::new(ReadOnlyBucketWrapper(self.0.open(address).await?)))
     }
 }
 
 #[async_trait]
-impl ObjectStore for ReadOnly<Arc<dyn ObjectStore>> {
+impl ObjectStore for ReadOnlyBucketWrapper<Arc<dyn ObjectStore>> {
     async fn put(&self, _key: &str, _bytes: Bytes) -> Result<(), ObjectError> {
         Err(refusal())
     }

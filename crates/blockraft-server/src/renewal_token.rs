@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::path::Path;
 use std::time::SystemTime;
 
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use blockraft_transport_quic::{Credentials, Subject};
@@ -74,7 +74,7 @@ impl RenewalToken {
         node: NodeId,
         incarnation: Incarnation,
         lifetime: Duration,
-    ) -> Result<(Self, Validity), CertificateError> {
+    ) -> Result<(Self, CertificateValidity), CertificateError> {
         let credentials =
             dir.authority().issue(&Subject::Node { cluster: dir.bootstrap_record.cluster, node, incarnation })?;
         let validity = credentials.validity()?;
@@ -109,7 +109,7 @@ impl RenewalToken {
     ///
     /// # Errors
     /// See [`RenewalError`]; a refused token changes nothing.
-    pub fn renew(&self, data_dir: &Path) -> Result<(NodeId, Validity), RenewalError> {
+    pub fn renew(&self, data_dir: &Path) -> Result<(NodeId, CertificateValidity), RenewalError> {
         let NodeFile { cluster, node, incarnation, .. } = NodeFile::read(data_dir).map_err(CertificateError::Node)?;
         let credentials = Credentials {
             certificate_pem: self.certificate.clone(),

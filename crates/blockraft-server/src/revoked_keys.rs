@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Weak;
 use std::{fs, io};
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_input::text;
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_transport_quic::{KeyFingerprint, QuicTransport, Subject};
@@ -134,7 +134,7 @@ fn text_of(keys: &BTreeSet<KeyFingerprint>) -> String {
 }
 
 /// The prefix of the references for revoked keys.
-pub const REVOKED_KEYS_PREFIX: &str = Reserved::RevokedKey.prefix();
+pub const REVOKED_KEYS_PREFIX: &str = ReservedReferenceKind::RevokedKey.prefix();
 
 /// The maximum number of revoked keys in a cluster. `blockraft lost-key add` refuses more.
 pub const REVOKED_KEYS_MAX: usize = 10_000;

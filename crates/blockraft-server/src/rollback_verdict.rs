@@ -20,7 +20,7 @@ use crate::durable_file;
 /// An earlier process found that the data directory was rolled back.
 #[derive(Debug, Error)]
 #[error("{said} (detected at an earlier start and recorded in {})", path.display())]
-pub(crate) struct StoredVerdict {
+pub(crate) struct StoredRollbackDetection {
     /// The member that has seen the node further ahead, unless the file is damaged.
     pub(crate) remembered_by: Option<NodeId>,
     said: String,
@@ -35,7 +35,7 @@ struct RollbackVerdict {
 }
 
 /// Reads the verdict at `path`, if the file exists. A damaged file counts as a verdict too.
-pub(crate) fn read(path: &Path) -> io::Result<Option<StoredVerdict>> {
+pub(crate) fn read(path: &Path) -> io::Result<Option<StoredRollbackDetection>> {
     let text = match fs::read(path) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -45,7 +45,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Option<StoredVerdict>> {
         Ok(RollbackVerdict { remembered_by, said }) => (Some(remembered_by), said),
         Err(_) => (None, "the data directory is behind its own past".to_owned()),
     };
-    Ok(Some(StoredVerdict { remembered_by, said, path: path.to_owned() }))
+    Ok(Some(StoredRollbackDetection { remembered_by, said, path: path.to_owned() }))
 }
 
 /// Writes the reason to `path` if the node ended because its data directory was rolled back.
@@ -60,7 +60,7 @@ pub(crate) fn keep(path: &Path, ended: &anyhow::Error) {
 
 /// Whether `error` says that a data directory was rolled back, found now or earlier.
 pub(crate) fn is_in(error: &anyhow::Error) -> bool {
-    error.chain().any(|cause| cause.is::<StoredVerdict>() || found_now(cause).is_some())
+    error.chain().any(|cause| cause.is::<StoredRollbackDetection>() || found_now(cause).is_some())
 }
 
 fn found_now<'a>(cause: &'a (dyn Error + 'static)) -> Option<&'a RolledBack> {

@@ -17,13 +17,13 @@ use tracing::warn;
 use crate::durable_file;
 
 #[derive(Clone, Debug)]
-pub(crate) struct ScrubFile {
+pub(crate) struct ScrubCheckpointFile {
     path: PathBuf,
     /// The contents of the file; locked during a write.
     written: Arc<Mutex<ScrubCheckpoint>>,
 }
 
-impl ScrubFile {
+impl ScrubCheckpointFile {
     /// Reads the file of a data directory.
     pub(crate) fn open(directory: &Path) -> (Self, ScrubCheckpoint) {
         let path = directory.join("scrub");

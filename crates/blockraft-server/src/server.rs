@@ -8,7 +8,7 @@ use blockraft_types::{ClusterId, NodeId};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 
 /// A running node with its data directory, which serves members and clients.
 ///

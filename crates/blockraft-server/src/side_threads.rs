@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 
 /// A tokio runtime separate from the node's. Dropping the value cancels its tasks.
 #[derive(Debug)]
-pub(crate) struct SideThreads {
+pub(crate) struct BackgroundRuntime {
     runtime: Option<Runtime>,
     handle: Handle,
     server: Option<ServerThread>,
@@ -25,7 +25,7 @@ struct ServerThread {
     thread: Option<JoinHandle<()>>,
 }
 
-impl SideThreads {
+impl BackgroundRuntime {
     pub(crate) fn start(name: &str, workers: usize) -> io::Result<Self> {
         let runtime = Builder::new_multi_thread().worker_threads(workers).thread_name(name).enable_all().build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime), server: None })
@@ -63,7 +63,7 @@ impl SideThreads {
     }
 }
 
-impl Drop for SideThreads {
+impl Drop for BackgroundRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.take_runtime() {
             runtime.shutdown_background();
@@ -86,7 +86,7 @@ mod tests {
 
     use tokio::sync::oneshot;
 
-    use super::SideThreads;
+    use super::BackgroundRuntime;
     use crate::tests::settle::WATCHDOG;
 
     #[tokio::test]
@@ -98,7 +98,7 @@ mod tests {
             begin.send(()).unwrap();
             end.send(beaten.recv_timeout(WATCHDOG)).unwrap();
         };
-        let threads = SideThreads::run(async { tokio::spawn(request).await.unwrap() }).unwrap();
+        let threads = BackgroundRuntime::run(async { tokio::spawn(request).await.unwrap() }).unwrap();
         begun.await.unwrap();
         beat.send("heartbeat").unwrap();
         assert_eq!(ended.await.unwrap(), Ok("heartbeat"));
@@ -118,7 +118,7 @@ mod tests {
             begun.await.unwrap();
             respond.send("healthy").unwrap();
         };
-        let threads = SideThreads::run(server).unwrap();
+        let threads = BackgroundRuntime::run(server).unwrap();
         assert_eq!(ended.await.unwrap(), Ok("healthy"));
         threads.stop().await;
     }

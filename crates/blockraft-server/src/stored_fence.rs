@@ -15,14 +15,14 @@ use crate::data_dir::DataDir;
 use crate::durable_file;
 
 /// The fence as the previous process left it.
-pub(crate) struct StoredFence {
+pub(crate) struct StoredBucketFence {
     /// The voter that reported the node as removed.
     pub(crate) by: Option<NodeId>,
     path: PathBuf,
     write_failure_response: BTreeSet<NodeId>,
 }
 
-impl StoredFence {
+impl StoredBucketFence {
     pub(crate) fn read(directory: &DataDir) -> Result<Self, anyhow::Error> {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;

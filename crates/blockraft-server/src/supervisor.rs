@@ -27,7 +27,7 @@ use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::history::second_cluster;
 use crate::native::{NodeInfo, Service};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
-use crate::side_threads::SideThreads;
+use crate::side_threads::BackgroundRuntime;
 use crate::swarm::RunningSwarm;
 use crate::tasks::BackgroundTasks;
 use crate::{address_file, durable_file, revoked_keys, rollback_verdict, shown_certificate};
@@ -37,7 +37,7 @@ pub(crate) struct Supervisor {
     assembled: AssembledNode,
     pub(crate) service: Service,
     pub(crate) tasks: BackgroundTasks,
-    pub(crate) http: Option<SideThreads>,
+    pub(crate) http: Option<BackgroundRuntime>,
     pub(crate) http_drain: ConnectionDrain,
     pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,

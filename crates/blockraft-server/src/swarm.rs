@@ -10,12 +10,12 @@ use blockraft_node::swarm::{Swarm, SwarmErrorKind, SwarmOpener};
 use tokio::runtime::Handle;
 
 use crate::data_dir::SWARM_DIR;
-use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::settings::swarm::SwarmSettings;
-use crate::side_threads::SideThreads;
+use crate::side_threads::BackgroundRuntime;
 
 /// Settings that the opener has accepted.
-pub(crate) struct CheckedSwarm {
+pub(crate) struct ValidatedSwarmSettings {
     settings: SwarmSettings,
     opener: Arc<dyn SwarmOpener>,
 }
@@ -23,10 +23,10 @@ pub(crate) struct CheckedSwarm {
 /// An open swarm. The node holds the swarm only weakly.
 pub(crate) struct RunningSwarm {
     swarm: Arc<dyn Swarm>,
-    threads: SideThreads,
+    threads: BackgroundRuntime,
 }
 
-impl CheckedSwarm {
+impl ValidatedSwarmSettings {
     /// Checks the settings, without a file or a socket.
     pub(crate) fn new(settings: SwarmSettings, opener: Option<Arc<dyn SwarmOpener>>) -> Result<Self, anyhow::Error> {
         let opener = opener.context(NO_OPENER)?;
@@ -44,7 +44,7 @@ impl CheckedSwarm {
         let Self { settings, opener } = self;
         let mut config = settings.config(data_dir.join(SWARM_DIR));
         config.is_denied = Arc::new(move |name| denylist.denies(name));
-        let threads = SideThreads::start("swarm", Handle::current().metrics().num_workers());
+        let threads = BackgroundRuntime::start("swarm", Handle::current().metrics().num_workers());
         let threads = threads.context("starting the threads for the swarm").or_kind(ErrorKind::Failed)?;
         let (kind, cause) = match threads.handle().spawn(async move { opener.open(node, config).await }).await {
             Ok(Ok(swarm)) => return Ok(RunningSwarm { swarm, threads }),

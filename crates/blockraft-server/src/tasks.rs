@@ -1,10 +1,10 @@
 //! The background tasks of a server. A task that dies stops the node, and so the server.
 
-use blockraft_node::{Node, TaskWatch};
+use blockraft_node::{Node, TaskFailureWatcher};
 use tokio::task::JoinSet;
 
 pub(crate) struct BackgroundTasks {
-    watch: TaskWatch,
+    watch: TaskFailureWatcher,
     running: JoinSet<()>,
 }
 

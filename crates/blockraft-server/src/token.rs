@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_transport_quic::pki::authority::IssueError;
+use blockraft_transport_quic::pki::authority::IssueCertificateError;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use blockraft_transport_quic::{Authority, Credentials, Subject};
 use blockraft_types::{ClusterId, Incarnation, NodeId};
@@ -88,7 +88,7 @@ impl JoinToken {
         node: NodeId,
         address: SocketAddr,
         lifetime: Duration,
-    ) -> Result<Self, IssueError> {
+    ) -> Result<Self, IssueCertificateError> {
         let cluster = bootstrap_record.cluster;
         let incarnation = Incarnation::from_bytes(random());
         let credentials = authority.issue(&Subject::Node { cluster, node, incarnation })?;

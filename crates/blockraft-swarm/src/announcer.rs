@@ -22,24 +22,24 @@ use parking_lot::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
+use crate::backlog::{AnnounceBacklog, AnnounceBacklogKey, AnnouncePriority};
 use crate::counters::SwarmCounters;
 use crate::dht::keyspace_map::KeyspaceMap;
 use crate::dht::space::{KeyspacePoint, point_of};
 use crate::dht::sweep::ProvideSweep;
 use crate::filter::DialFilter;
 use crate::host::SwarmHost;
-use crate::position::{FILE, RoundPosition, wall_clock};
+use crate::position::{AnnounceRoundPosition, FILE, wall_clock};
 use crate::receipts::AnnounceReceipts;
 use crate::round::AnnounceRound;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 
 #[derive(Clone)]
-pub(crate) struct Announcer {
+pub(crate) struct DhtAnnouncer {
     pub(crate) host: SwarmHost,
-    pub(crate) share: SharePolicy,
+    pub(crate) share: BlockSharingPolicy,
     pub(crate) counters: Arc<SwarmCounters>,
-    /// See [`SwarmPlan::network`](crate::plan::SwarmPlan::network).
+    /// See [`ValidatedSwarmSettings::network`](crate::plan::ValidatedSwarmSettings::network).
     pub(crate) network: String,
     pub(crate) has_public_dht: bool,
 }
@@ -49,10 +49,10 @@ pub(crate) struct Announcer {
 pub(crate) struct PendingAnnouncements {
     /// These are spawned tasks, because unpolled futures would hold the read permits that the pin listing needs.
     tasks: JoinSet<AnnounceOutcome>,
-    checking: Vec<BacklogKey>,
+    checking: Vec<AnnounceBacklogKey>,
     /// The first two queues are indexed by [`track_of`], so that new roots never wait for a sweep of other keys. Each
     /// of the other queues takes one new root.
-    pub(crate) tracks: [SweepQueue; 2 + OVERTAKING_MAX],
+    pub(crate) tracks: [ProvideSweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
     keyspace: Arc<Mutex<KeyspaceMap>>,
     /// Keys that this round announced before a restart. Each is skipped once.
@@ -62,22 +62,22 @@ pub(crate) struct PendingAnnouncements {
 }
 
 #[derive(Default)]
-pub(crate) struct SweepQueue {
+pub(crate) struct ProvideSweepQueue {
     /// The checked keys, which form the next batch.
-    pub(crate) checked: Vec<BacklogKey>,
-    pub(crate) sweeping: Vec<BacklogKey>,
+    pub(crate) checked: Vec<AnnounceBacklogKey>,
+    pub(crate) sweeping: Vec<AnnounceBacklogKey>,
     /// How many keys of `sweeping` are left.
     unswept: Arc<AtomicUsize>,
 }
 
 enum AnnounceOutcome {
     /// A checked key, and the keys that its block links to; `None` if the block isn't shared.
-    Checked(BacklogKey, Result<Option<Vec<BacklogKey>>, ReadError>),
+    Checked(AnnounceBacklogKey, Result<Option<Vec<AnnounceBacklogKey>>, ReadError>),
     /// The index of the queue whose sweep finished, and its keys that no peer accepted.
     Swept(usize, HashSet<Multihash>),
 }
 
-impl Announcer {
+impl DhtAnnouncer {
     pub(crate) async fn run(self) {
         let mut may_resume = true;
         loop {
@@ -101,11 +101,12 @@ impl Announcer {
         let (terms, addresses) = self.terms().await;
         let path = self.share.config.folder.join(FILE);
         let wanted = terms.clone();
-        let saved = spawn_blocking(move || RoundPosition::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
+        let saved =
+            spawn_blocking(move || AnnounceRoundPosition::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
         Ok((AnnounceRound::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
     }
 
-    /// The [terms](RoundPosition::terms) of a round, and this node's addresses.
+    /// The [terms](AnnounceRoundPosition::terms) of a round, and this node's addresses.
     async fn terms(&self) -> (String, Vec<Multiaddr>) {
         let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
         let mut addresses = addresses.await.unwrap_or_default();
@@ -116,12 +117,12 @@ impl Announcer {
     }
 
     /// Returns when the round is over, or its terms have changed.
-    async fn work_through(&self, mut round: AnnounceRound, addresses: Vec<Multiaddr>) -> RoundPosition {
+    async fn work_through(&self, mut round: AnnounceRound, addresses: Vec<Multiaddr>) -> AnnounceRoundPosition {
         let receipts = self.receipts(&round.position);
         let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
         let mut work = PendingAnnouncements { earlier, ..PendingAnnouncements::default() };
         let mut looks = interval(POLL_PERIOD);
-        let mut saved = RoundPosition::default();
+        let mut saved = AnnounceRoundPosition::default();
         let mut resume = Instant::now();
         let mut looked = Instant::now();
         let mut may_list = true;
@@ -180,13 +181,18 @@ impl Announcer {
     }
 
     /// The round's receipts file, sized for the non-root blocks plus one batch of each of the two main queues.
-    fn receipts(&self, position: &RoundPosition) -> AnnounceReceipts {
+    fn receipts(&self, position: &AnnounceRoundPosition) -> AnnounceReceipts {
         let config = &self.share.config;
         AnnounceReceipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
     }
 
-    async fn save(&self, position: &RoundPosition, announced: Vec<KeyspacePoint>, saved: &mut RoundPosition) {
-        let has_moved = *saved != RoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
+    async fn save(
+        &self,
+        position: &AnnounceRoundPosition,
+        announced: Vec<KeyspacePoint>,
+        saved: &mut AnnounceRoundPosition,
+    ) {
+        let has_moved = *saved != AnnounceRoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
         if has_moved || !announced.is_empty() || position.age.saturating_sub(saved.age) >= SAVE_PERIOD {
             saved.clone_from(position);
             let receipts = self.receipts(position);
@@ -213,7 +219,7 @@ impl Announcer {
             let has_dag = key.has_dag && backlog.has_capacity(AnnouncePriority::Entry);
             work.checking.push(key);
             work.tasks.spawn(async move {
-                AnnounceOutcome::Checked(key, announcer.check(BacklogKey { has_dag, ..key }).await)
+                AnnounceOutcome::Checked(key, announcer.check(AnnounceBacklogKey { has_dag, ..key }).await)
             });
         }
     }
@@ -244,7 +250,7 @@ impl Announcer {
         }
     }
 
-    async fn check(&self, key: BacklogKey) -> Result<Option<Vec<BacklogKey>>, ReadError> {
+    async fn check(&self, key: AnnounceBacklogKey) -> Result<Option<Vec<AnnounceBacklogKey>>, ReadError> {
         let descends = key.has_dag && !key.dag_node.is_raw();
         if (key.is_announced && !descends) || self.share.length(key.dag_node.multihash).await?.is_none() {
             return Ok(None);
@@ -252,7 +258,7 @@ impl Announcer {
         Ok(Some(if descends { self.below(key).await.unwrap_or_default() } else { Vec::new() }))
     }
 
-    async fn below(&self, above: BacklogKey) -> Option<Vec<BacklogKey>> {
+    async fn below(&self, above: AnnounceBacklogKey) -> Option<Vec<AnnounceBacklogKey>> {
         let DagNodeId { multihash, codec } = above.dag_node;
         let block = self.share.node.get(multihash, Consistency::Local).await.ok()?.value?;
         let node = (codec == Codec::DAG_PB).then(|| UnixFsNode::read(&Cid::v1(codec, multihash), block.bytes()).ok());
@@ -262,7 +268,7 @@ impl Announcer {
         Some(
             cids.iter()
                 .filter_map(DagNodeId::of)
-                .map(|dag_node| BacklogKey { dag_node, rank, is_announced: false, ..above })
+                .map(|dag_node| AnnounceBacklogKey { dag_node, rank, is_announced: false, ..above })
                 .collect(),
         )
     }
@@ -293,7 +299,7 @@ impl PendingAnnouncements {
                 let is_announced =
                     key.is_announced || self.earlier.remove(&point_of(key.dag_node.multihash.as_bytes()));
                 if shared.is_some() && !is_announced {
-                    self.tracks[track_of(key.rank)].checked.push(BacklogKey { has_dag: false, ..key });
+                    self.tracks[track_of(key.rank)].checked.push(AnnounceBacklogKey { has_dag: false, ..key });
                 }
                 shared.into_iter().flatten().for_each(|below| backlog.push(below));
             }
@@ -313,7 +319,7 @@ impl PendingAnnouncements {
         Ok(())
     }
 
-    fn keys(&self) -> impl Iterator<Item = &BacklogKey> {
+    fn keys(&self) -> impl Iterator<Item = &AnnounceBacklogKey> {
         self.tracks.iter().flat_map(|track| track.checked.iter().chain(&track.sweeping)).chain(&self.checking)
     }
 

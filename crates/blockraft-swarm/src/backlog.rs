@@ -8,7 +8,7 @@ use blockraft_catalog::{DagNodeId, PinId};
 #[derive(Debug)]
 pub(crate) struct AnnounceBacklog {
     /// One queue per [`AnnouncePriority`].
-    queues: [VecDeque<BacklogKey>; 4],
+    queues: [VecDeque<AnnounceBacklogKey>; 4],
     /// Hashes of the non-root blocks that this round has queued.
     taken: HashSet<u64>,
     hasher: RandomState,
@@ -19,7 +19,7 @@ pub(crate) struct AnnounceBacklog {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BacklogKey {
+pub(crate) struct AnnounceBacklogKey {
     pub(crate) dag_node: DagNodeId,
     pub(crate) rank: AnnouncePriority,
     /// False for the root of a direct pin.
@@ -48,7 +48,7 @@ impl AnnounceBacklog {
         Self { queues, taken, hasher, others: 0, budget, left_out: 0 }
     }
 
-    pub(crate) fn push(&mut self, key: BacklogKey) {
+    pub(crate) fn push(&mut self, key: AnnounceBacklogKey) {
         if matches!(key.rank, AnnouncePriority::Entry | AnnouncePriority::Other) {
             let hash = self.hasher.hash_one(key.dag_node);
             if self.taken.contains(&hash) {
@@ -69,20 +69,20 @@ impl AnnounceBacklog {
     }
 
     /// Removes and returns the first key whose priority `is_wanted` accepts.
-    pub(crate) fn pop(&mut self, is_wanted: impl Fn(AnnouncePriority) -> bool) -> Option<BacklogKey> {
+    pub(crate) fn pop(&mut self, is_wanted: impl Fn(AnnouncePriority) -> bool) -> Option<AnnounceBacklogKey> {
         self.queues.iter_mut().find(|queue| queue.front().is_some_and(|key| is_wanted(key.rank)))?.pop_front()
     }
 
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &BacklogKey> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &AnnounceBacklogKey> {
         self.queues.iter().flatten()
     }
 
     /// Takes back a key whose announcement has failed.
-    pub(crate) fn put_back(&mut self, key: BacklogKey) {
+    pub(crate) fn put_back(&mut self, key: AnnounceBacklogKey) {
         self.queue(key.rank).push_front(key);
     }
 
-    pub(crate) fn queue(&mut self, rank: AnnouncePriority) -> &mut VecDeque<BacklogKey> {
+    pub(crate) fn queue(&mut self, rank: AnnouncePriority) -> &mut VecDeque<AnnounceBacklogKey> {
         let [new_roots, old_roots, entries, others] = &mut self.queues;
         match rank {
             AnnouncePriority::NewRoot => new_roots,

@@ -8,11 +8,11 @@ use crate::address::PeerAddress;
 use crate::filter::DialFilter;
 use crate::gateways::GatewayPool;
 use crate::host::SwarmHost;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 use crate::routers::DelegatedRouter;
 
 #[derive(Debug)]
-pub(crate) struct SupplierCandidates {
+pub(crate) struct BlockSupplierCandidates {
     pub(crate) host: SwarmHost,
     pub(crate) named: Vec<PeerAddress>,
     pub(crate) gateways: Arc<GatewayPool>,
@@ -33,13 +33,13 @@ pub(crate) struct ProviderFinder {
     pub(crate) later_lookups: Arc<Semaphore>,
 }
 
-impl SupplierCandidates {
+impl BlockSupplierCandidates {
     pub(crate) fn new(
         host: SwarmHost,
         named: Vec<PeerAddress>,
         gateways: Arc<GatewayPool>,
         routers: Vec<Arc<DelegatedRouter>>,
-        plan: &SwarmPlan,
+        plan: &ValidatedSwarmSettings,
     ) -> Arc<Self> {
         let finders = plan.dht.iter().map(|_| None).chain(routers.into_iter().map(Some)).map(|router| ProviderFinder {
             router,

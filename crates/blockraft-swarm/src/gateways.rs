@@ -29,9 +29,9 @@ use crate::bitswap::liveness::SenderLiveness;
 use crate::bitswap::receive_budget::ReceiveBudget;
 use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
-use crate::read_ahead::{CarDownload, ReadAhead};
+use crate::read_ahead::{CarDownload, CarReadAhead};
 use crate::tasks::SwarmTasks;
-use crate::web::{NamedBy, SILENT, WebClient, name_of, reason, refusal};
+use crate::web::{SILENT, UrlProvenance, WebClient, name_of, reason, refusal};
 
 /// The state that the gateway suppliers of all fetches share.
 #[derive(Debug)]
@@ -53,29 +53,29 @@ pub(crate) struct GatewayPool {
 pub(crate) struct GatewaySupplier {
     all: Arc<GatewayPool>,
     url: Url,
-    named_by: NamedBy,
+    named_by: UrlProvenance,
     server: Arc<GatewaySlots>,
     /// This fetch's request slots, so that blocks which the gateway can't find delay no other fetch.
     own: GatewaySlots,
     liveness: SenderLiveness,
     /// The last failure, which also fails the wants that are waiting for a slot.
     failure: watch::Sender<String>,
-    ahead: Arc<ReadAhead>,
+    ahead: Arc<CarReadAhead>,
     end: CancellationToken,
 }
 
 #[derive(Debug)]
 struct GatewaySlots {
     /// The slots for the first requests of fetches. A gateway may search long for a block that nobody has.
-    searches: SlotPool,
+    searches: GatewaySlotPool,
     /// The slots for the requests of fetches that have already received a block from the gateway.
-    requests: SlotPool,
+    requests: GatewaySlotPool,
     /// The slots for CAR downloads. If none is free, the download is skipped.
     files: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
-struct SlotPool {
+struct GatewaySlotPool {
     slots: Semaphore,
     /// A request to an unknown server needs a pass too: either that server's single pass, or one from the pool of all
     /// unknown servers. So a few unresponsive servers can't take all slots.
@@ -109,9 +109,9 @@ impl GatewayPool {
     /// A source for one fetch. `url` ends with a slash.
     pub(crate) fn open(self: &Arc<Self>, url: &Url) -> Arc<GatewaySupplier> {
         let (named_by, name, limits) = if self.named.contains(url) {
-            (NamedBy::Operator, url.to_string(), OF_NAMED)
+            (UrlProvenance::Operator, url.to_string(), OF_NAMED)
         } else {
-            (NamedBy::Untrusted, name_of(url), UNKNOWN_SERVER_LIMITS)
+            (UrlProvenance::Untrusted, name_of(url), UNKNOWN_SERVER_LIMITS)
         };
         let mut servers = self.servers.lock();
         let server = servers.get(&name).and_then(Weak::upgrade).unwrap_or_else(|| {
@@ -128,7 +128,7 @@ impl GatewayPool {
             own: GatewaySlots::new(OF_FETCH),
             liveness: SenderLiveness::default(),
             failure: watch::Sender::default(),
-            ahead: Arc::new(ReadAhead::new(Arc::clone(&self.budget))),
+            ahead: Arc::new(CarReadAhead::new(Arc::clone(&self.budget))),
             end: CancellationToken::new(),
         })
     }
@@ -149,7 +149,7 @@ impl GatewaySupplier {
         let [own, server, unknown_servers] = [&self.own, &*self.server, &self.all.unknown_servers]
             .map(|slots| if wanted == WantType::Block { &slots.requests } else { &slots.searches });
         let mut held = vec![own.slots.acquire().await?, server.slots.acquire().await?];
-        if self.named_by == NamedBy::Untrusted {
+        if self.named_by == UrlProvenance::Untrusted {
             held.push(tokio::select! {
                 biased;
                 pass = server.passes.acquire() => pass?,
@@ -199,7 +199,7 @@ impl GatewaySupplier {
 
     /// Begins to read a CAR file, if slots are free.
     fn begin(&self, file: Arc<CarDownload>) -> bool {
-        let unknown_servers = (self.named_by == NamedBy::Untrusted).then_some(&self.all.unknown_servers);
+        let unknown_servers = (self.named_by == UrlProvenance::Untrusted).then_some(&self.all.unknown_servers);
         let slots = [&self.own, &*self.server].into_iter().chain(unknown_servers);
         let slots = slots.map(|slots| Arc::clone(&slots.files).try_acquire_owned());
         let Ok(slots) = slots.collect::<Result<Vec<_>, _>>() else { return false };
@@ -228,7 +228,7 @@ impl Drop for GatewaySupplier {
 
 impl GatewaySlots {
     fn new(GatewayLimits { requests, passes, files }: GatewayLimits) -> Self {
-        let pool = || SlotPool { slots: Semaphore::new(requests), passes: Semaphore::new(passes) };
+        let pool = || GatewaySlotPool { slots: Semaphore::new(requests), passes: Semaphore::new(passes) };
         Self { searches: pool(), requests: pool(), files: Arc::new(Semaphore::new(files)) }
     }
 }

@@ -32,7 +32,7 @@ use crate::counters::SwarmCounters;
 use crate::dht::streams::DhtStreams;
 use crate::dht::table::RoutingTable;
 use crate::dial_failure::reason;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 use crate::tasks::SwarmTasks;
 
 /// A handle to the task.
@@ -51,7 +51,7 @@ pub(crate) struct SwarmHost {
     commands: mpsc::Sender<HostCommand>,
 }
 
-type HostCommand = Box<dyn FnOnce(&mut HostDriver) + Send>;
+type HostCommand = Box<dyn FnOnce(&mut SwarmEventLoop) + Send>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DialPurpose {
@@ -59,9 +59,9 @@ pub(crate) enum DialPurpose {
     Dht,
 }
 
-pub(crate) struct HostDriver {
+pub(crate) struct SwarmEventLoop {
     pub(crate) swarm: Swarm<Behaviours>,
-    plan: SwarmPlan,
+    plan: ValidatedSwarmSettings,
     counters: Arc<SwarmCounters>,
     commands: mpsc::Receiver<HostCommand>,
     dials: HashMap<PeerId, Vec<PendingDial>>,
@@ -90,7 +90,7 @@ impl SwarmHost {
     /// Runs `act` in the task; `None` once the swarm has stopped.
     pub(crate) async fn with<T: Send + 'static>(
         &self,
-        act: impl FnOnce(&mut HostDriver) -> T + Send + 'static,
+        act: impl FnOnce(&mut SwarmEventLoop) -> T + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
         self.commands.send(Box::new(|driver| drop(done.send(act(driver))))).await.ok()?;
@@ -118,11 +118,11 @@ impl SwarmHost {
     }
 }
 
-impl HostDriver {
+impl SwarmEventLoop {
     pub(crate) fn new(
         key: &Keypair,
         transport: Boxed<(PeerId, StreamMuxerBox)>,
-        plan: SwarmPlan,
+        plan: ValidatedSwarmSettings,
         exchange: Arc<BitswapExchange>,
         counters: Arc<SwarmCounters>,
         tasks: SwarmTasks,

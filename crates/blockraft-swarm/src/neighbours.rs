@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::address::PeerAddress;
 use crate::counters::SwarmCounters;
 use crate::host::SwarmHost;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 
 /// Keeps a peer of `swarm_peers` connected.
 pub(crate) async fn keep_connected(host: SwarmHost, counters: Arc<SwarmCounters>, named: PeerAddress) {
@@ -41,7 +41,7 @@ pub(crate) struct PeerCacheFile {
 }
 
 impl PeerCacheFile {
-    pub(crate) fn new(dir: &Path, plan: &SwarmPlan) -> Self {
+    pub(crate) fn new(dir: &Path, plan: &ValidatedSwarmSettings) -> Self {
         Self { path: dir.join("peers"), heading: plan.network() }
     }
 

@@ -11,25 +11,25 @@ use libp2p::{identify, ping};
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
-use crate::announcer::Announcer;
+use crate::announcer::DhtAnnouncer;
 use crate::bitswap::exchange::BitswapExchange;
 use crate::bitswap::protocol::PROTOCOL;
-use crate::candidates::SupplierCandidates;
+use crate::candidates::BlockSupplierCandidates;
 use crate::counters::SwarmCounters;
 use crate::dns::DnsResolver;
 use crate::gateways::GatewayPool;
-use crate::host::{HostDriver, SwarmHost};
+use crate::host::{SwarmEventLoop, SwarmHost};
 use crate::names::keys::KeyStore;
 use crate::names::publisher::NamePublisher;
-use crate::names::replication::KeyReplication;
+use crate::names::replication::IpnsKeyReplication;
 use crate::names::resolver::NameResolver;
-use crate::names::routing::RecordRouting;
+use crate::names::routing::IpnsRecordRouting;
 use crate::neighbours::{PeerCacheFile, keep_connected};
 use crate::peer_list::PeerList;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 use crate::routers::DelegatedRouter;
 use crate::running::Libp2pSwarm;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 use crate::tasks::SwarmTasks;
 use crate::transport::filtered;
 use crate::transport::layers::ConnectionLayers;
@@ -44,11 +44,11 @@ pub struct Libp2p;
 #[async_trait]
 impl SwarmOpener for Libp2p {
     fn check(&self, config: &SwarmConfig) -> Result<(), SwarmError> {
-        SwarmPlan::of(config).map(drop).map_err(|reason| Invalid.because(reason))
+        ValidatedSwarmSettings::of(config).map(drop).map_err(|reason| Invalid.because(reason))
     }
 
     async fn open(&self, node: Node, config: SwarmConfig) -> Result<Arc<dyn Swarm>, SwarmError> {
-        let running = assemble(SharePolicy::new(node.clone(), config.clone())).await?;
+        let running = assemble(BlockSharingPolicy::new(node.clone(), config.clone())).await?;
         let tasks = running.tasks.clone();
         let swarm: Arc<dyn Swarm> = Arc::new(running);
         let fetches = node.attach_swarm(&swarm, &config);
@@ -64,9 +64,9 @@ impl SwarmOpener for Libp2p {
     }
 }
 
-async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
-    let SharePolicy { node, config, .. } = share.clone();
-    let plan = SwarmPlan::of(&config).map_err(|reason| Invalid.because(reason))?;
+async fn assemble(share: BlockSharingPolicy) -> Result<Libp2pSwarm, SwarmError> {
+    let BlockSharingPolicy { node, config, .. } = share.clone();
+    let plan = ValidatedSwarmSettings::of(&config).map_err(|reason| Invalid.because(reason))?;
     let tasks = SwarmTasks::new();
     let counters = Arc::<SwarmCounters>::default();
     let _ends_tasks = tasks.end.clone().drop_guard();
@@ -89,10 +89,10 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
     let gateways = GatewayPool::new(&web, &plan.gateways, block_bytes_max, &host.exchange.inbox, &tasks);
     let routers = DelegatedRouter::all(&web, &plan.routers);
     let keys = Arc::new(keys);
-    let replication = Arc::new(KeyReplication::new(node.clone(), Arc::clone(&keys), Arc::clone(&counters)));
+    let replication = Arc::new(IpnsKeyReplication::new(node.clone(), Arc::clone(&keys), Arc::clone(&counters)));
     let publisher = NamePublisher {
         node: node.clone(),
-        routings: RecordRouting::all(has_dht.then_some(&host), &routers),
+        routings: IpnsRecordRouting::all(has_dht.then_some(&host), &routers),
         keys,
         replication: Arc::clone(&replication),
         counters: Arc::clone(&counters),
@@ -107,7 +107,7 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
         let counters = Arc::clone(&counters);
         let network = plan.network();
         let has_public_dht = plan.has_public_dht();
-        let announcer = Announcer { host: host.clone(), share, counters, network, has_public_dht };
+        let announcer = DhtAnnouncer { host: host.clone(), share, counters, network, has_public_dht };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
     // Skips this node's own id, so that all members can use the same list.
@@ -115,16 +115,16 @@ async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
     for named in &peers {
         tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));
     }
-    let candidates = SupplierCandidates::new(host.clone(), peers, gateways, routers, &plan);
+    let candidates = BlockSupplierCandidates::new(host.clone(), peers, gateways, routers, &plan);
     let resolver = Arc::new(NameResolver::new(&publisher, config.dnslink.then(|| dns.clone())));
     Ok(Libp2pSwarm { host, dns, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
 }
 
 async fn start_host(
     key: &Keypair,
-    plan: &SwarmPlan,
+    plan: &ValidatedSwarmSettings,
     dns: &DnsResolver,
-    share: &SharePolicy,
+    share: &BlockSharingPolicy,
     counters: &Arc<SwarmCounters>,
     tasks: &SwarmTasks,
 ) -> Result<SwarmHost, SwarmError> {
@@ -138,7 +138,7 @@ async fn start_host(
     let transport = filtered(layers, plan.filter.clone(), dns.clone());
     let exchange = BitswapExchange::new(share.clone(), counters, tasks.clone());
     let (mut driver, host) =
-        HostDriver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
+        SwarmEventLoop::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
     counters.change(|status| {
         let protocols = [PROTOCOL, identify::PROTOCOL_NAME, identify::PUSH_PROTOCOL_NAME, ping::PROTOCOL_NAME];
         status.protocols = protocols.iter().map(ToString::to_string).collect();

@@ -10,7 +10,7 @@ use crate::network_key::NetworkKey;
 use crate::web_address::{http_url, ip_of};
 
 #[derive(Clone, Debug)]
-pub(crate) struct SwarmPlan {
+pub(crate) struct ValidatedSwarmSettings {
     pub(crate) filter: DialFilter,
     pub(crate) listen: Vec<Multiaddr>,
     pub(crate) addresses: Vec<Multiaddr>,
@@ -33,7 +33,7 @@ pub(crate) struct SwarmPlan {
     pub(crate) ask_connected: bool,
 }
 
-impl SwarmPlan {
+impl ValidatedSwarmSettings {
     pub(crate) fn of(config: &SwarmConfig) -> Result<Self, String> {
         let filter = DialFilter::new(&config.allow).map_err(|error| format!("swarm_allow: {error}"))?;
         let peers = ConfiguredPeers::of("swarm_peers", &config.peers, &filter)?;

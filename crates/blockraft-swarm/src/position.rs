@@ -20,7 +20,7 @@ use blockraft_node::PinInfo;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RoundPosition {
+pub(crate) struct AnnounceRoundPosition {
     /// Everything that the provider records depend on, apart from the pins.
     pub(crate) terms: String,
     /// Distinguishes the receipts of this round from those of others.
@@ -29,7 +29,7 @@ pub(crate) struct RoundPosition {
     pub(crate) clock: Duration,
     /// The round's age at that time.
     pub(crate) age: Duration,
-    pub(crate) stage: RoundStage,
+    pub(crate) stage: AnnounceRoundStage,
     /// The newest pins that the round has seen, sorted. The position is valid up to the last of them that the catalog
     /// still has.
     pub(crate) landmarks: Vec<PinFingerprint>,
@@ -38,7 +38,7 @@ pub(crate) struct RoundPosition {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum RoundStage {
+pub(crate) enum AnnounceRoundStage {
     #[default]
     Begin,
     /// The roots before this one are announced.
@@ -56,7 +56,7 @@ pub(crate) struct PinFingerprint {
     created: Option<u64>,
 }
 
-impl RoundPosition {
+impl AnnounceRoundPosition {
     /// Reads the saved position as of the time `clock`. Returns `None` if the file is damaged, the terms differ, the
     /// clock went back, or the round is over.
     pub(crate) fn read(path: &Path, terms: &str, clock: Duration) -> Option<Self> {
@@ -81,7 +81,7 @@ impl RoundPosition {
 
     /// A round doesn't end before the last root. Otherwise the same roots would always be left out.
     pub(crate) fn is_over(&self) -> bool {
-        self.age >= ROUND_TIME && self.stage >= RoundStage::Blocks
+        self.age >= ROUND_TIME && self.stage >= AnnounceRoundStage::Blocks
     }
 
     pub(crate) fn pass(&mut self, pin: &PinInfo) {

@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::bitswap::wants::ReceivedBlock;
 
 #[derive(Debug)]
-pub(crate) struct ReadAhead {
+pub(crate) struct CarReadAhead {
     /// The file of each linked block that the fetch has yet to get.
     expected: Mutex<HashMap<BlockFingerprint, Arc<CarDownload>>>,
     keys: RandomState,
@@ -57,7 +57,7 @@ struct DownloadState {
     early_bytes: usize,
 }
 
-impl ReadAhead {
+impl CarReadAhead {
     pub(crate) fn new(budget: Arc<Semaphore>) -> Self {
         Self { expected: Mutex::default(), keys: RandomState::new(), credit: AtomicI64::new(FIRST_CREDIT), budget }
     }

@@ -7,17 +7,17 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::{DagNodeId, PinId};
 use blockraft_node::{Consistency, PinExtent, PinInfo, ReadError};
 
-use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
+use crate::backlog::{AnnounceBacklog, AnnounceBacklogKey, AnnouncePriority};
 use crate::incomplete::IncompletePins;
-use crate::position::{PinFingerprint, RoundPosition, RoundStage, WAITING_MAX, wall_clock};
-use crate::share::SharePolicy;
+use crate::position::{AnnounceRoundPosition, AnnounceRoundStage, PinFingerprint, WAITING_MAX, wall_clock};
+use crate::share::BlockSharingPolicy;
 
 pub(crate) struct AnnounceRound {
-    share: SharePolicy,
+    share: BlockSharingPolicy,
     pub(crate) backlog: AnnounceBacklog,
-    pub(crate) position: RoundPosition,
+    pub(crate) position: AnnounceRoundPosition,
     /// The stage that was reached before a restart.
-    resumed: RoundStage,
+    resumed: AnnounceRoundStage,
     /// Where the listing of the older pins continues; `None` after the end.
     listing: Option<Option<Multihash>>,
     /// The approximate number of shared roots that the listing has yet to reach.
@@ -32,9 +32,9 @@ pub(crate) struct AnnounceRound {
 impl AnnounceRound {
     /// Resumes at a saved position if it matches the catalog, and counts the shared pins.
     pub(crate) async fn begin(
-        share: SharePolicy,
+        share: BlockSharingPolicy,
         terms: String,
-        saved: Option<RoundPosition>,
+        saved: Option<AnnounceRoundPosition>,
     ) -> Result<Self, ReadError> {
         let node = share.node.clone();
         let mut position = saved.unwrap_or_default();
@@ -47,11 +47,11 @@ impl AnnounceRound {
         let known = position.newest();
         position.landmarks.retain(|fingerprint| Some(fingerprint.id) <= known);
         if known.is_none() {
-            position = RoundPosition {
+            position = AnnounceRoundPosition {
                 terms,
                 salt: RandomState::new().hash_one(0),
                 clock: wall_clock(),
-                ..RoundPosition::default()
+                ..AnnounceRoundPosition::default()
             };
         }
         let mut unlisted = 0;
@@ -117,17 +117,18 @@ impl AnnounceRound {
     }
 
     /// Moves the position up to the keys that wait in the backlog or are `under_way`.
-    pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a BacklogKey>) {
-        let mut stage =
-            self.listing.map_or(RoundStage::Done, |after| after.map_or(RoundStage::Begin, RoundStage::Root));
+    pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a AnnounceBacklogKey>) {
+        let mut stage = self.listing.map_or(AnnounceRoundStage::Done, |after| {
+            after.map_or(AnnounceRoundStage::Begin, AnnounceRoundStage::Root)
+        });
         let mut waiting: BTreeSet<PinId> = self.incomplete.oldest_first().take(WAITING_MAX).collect();
         for key in self.backlog.keys().chain(under_way) {
             match key.new_pin {
                 Some(pin) => drop(waiting.insert(pin)),
                 None if key.rank == AnnouncePriority::OldRoot => {
-                    stage = stage.min(RoundStage::Root(key.dag_node.multihash));
+                    stage = stage.min(AnnounceRoundStage::Root(key.dag_node.multihash));
                 }
-                None => stage = stage.min(RoundStage::Blocks),
+                None => stage = stage.min(AnnounceRoundStage::Blocks),
             }
         }
         self.position.stage = stage.max(self.resumed);
@@ -145,9 +146,9 @@ impl AnnounceRound {
             let new_pin = pin.id.filter(|_| rank == AnnouncePriority::NewRoot);
             let is_announced = rank == AnnouncePriority::OldRoot
                 && pin.id.is_some()
-                && RoundStage::Root(dag_node.multihash) < self.resumed;
-            if !is_announced || self.resumed < RoundStage::Done {
-                self.backlog.push(BacklogKey { dag_node, rank, has_dag, new_pin, is_announced });
+                && AnnounceRoundStage::Root(dag_node.multihash) < self.resumed;
+            if !is_announced || self.resumed < AnnounceRoundStage::Done {
+                self.backlog.push(AnnounceBacklogKey { dag_node, rank, has_dag, new_pin, is_announced });
             }
         }
     }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::address::{ipns_name, is_supported, parse_id, without_id};
 use crate::providers::Provider;
-use crate::web::{NamedBy, SILENT, WebClient, has_media, name_of, reason, refusal};
+use crate::web::{SILENT, UrlProvenance, WebClient, has_media, name_of, reason, refusal};
 use crate::web_address::http_url;
 
 /// A server in `swarm_routers`. It has its own concurrency limits, and callers ask all routers concurrently.
@@ -111,7 +111,7 @@ impl DelegatedRouter {
         let url = format!("{}routing/v1/{path}", self.url);
         let end = Instant::now() + RESPONSE_TIME_MAX;
         let _permit = timeout_at(end, slots.acquire()).await.map_err(|_| SILENT)?.ok();
-        let request = Box::pin(self.web.request(&url, NamedBy::Operator, media, body));
+        let request = Box::pin(self.web.request(&url, UrlProvenance::Operator, media, body));
         let response = timeout_at(end, request).await.map_err(|_| SILENT)??;
         Ok(RouterResponse { response, end, length: 0, unread: BytesMut::new(), _permit })
     }

@@ -14,16 +14,16 @@ use tokio_util::sync::DropGuard;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::address::{PeerAddress, parse_id, parse_list};
-use crate::candidates::SupplierCandidates;
+use crate::candidates::BlockSupplierCandidates;
 use crate::counters::SwarmCounters;
 use crate::dns::DnsResolver;
 use crate::host::SwarmHost;
-use crate::names::binding::IndexedBinding;
+use crate::names::binding::IndexedNameBinding;
 use crate::names::keys::OWN;
 use crate::names::publisher::{NamePublisher, describe};
 use crate::names::resolver::NameResolver;
 use crate::peer_list::PeerList;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 use crate::source::FetchSource;
 use crate::tasks::SwarmTasks;
 use crate::web_address::http_url;
@@ -32,9 +32,9 @@ use crate::web_address::http_url;
 pub(crate) struct Libp2pSwarm {
     pub(crate) host: SwarmHost,
     pub(crate) dns: DnsResolver,
-    pub(crate) share: SharePolicy,
+    pub(crate) share: BlockSharingPolicy,
     pub(crate) counters: Arc<SwarmCounters>,
-    pub(crate) candidates: Arc<SupplierCandidates>,
+    pub(crate) candidates: Arc<BlockSupplierCandidates>,
     pub(crate) publisher: NamePublisher,
     pub(crate) resolver: Arc<NameResolver>,
     pub(crate) tasks: SwarmTasks,
@@ -151,7 +151,7 @@ impl Swarm for Libp2pSwarm {
         let absent = || Absent.because(format!("could not resolve name: this cluster doesn't publish {name}"));
         let node = &self.share.node;
         let id = parse_id(name).ok_or_else(invalid)?;
-        let bound = IndexedBinding::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
+        let bound = IndexedNameBinding::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
         Ok(ResolvedIpnsName::new(bound.current(node).await?.value, bound.binding.ttl()))
     }
 

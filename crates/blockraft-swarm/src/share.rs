@@ -12,12 +12,12 @@ use blockraft_node::{Consistency, Node, PinInfo, ReadError};
 use crate::bitswap::message::BLOCK_BYTES_MAX;
 
 #[derive(Clone, Debug)]
-pub(crate) struct SharePolicy {
+pub(crate) struct BlockSharingPolicy {
     pub(crate) node: Node,
     pub(crate) config: SwarmConfig,
 }
 
-impl SharePolicy {
+impl BlockSharingPolicy {
     pub(crate) const fn new(node: Node, config: SwarmConfig) -> Self {
         Self { node, config }
     }

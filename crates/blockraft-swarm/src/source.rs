@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::address::PeerAddress;
 use crate::bitswap::wants::ReceivedBlock;
-use crate::candidates::SupplierCandidates;
+use crate::candidates::BlockSupplierCandidates;
 use crate::source::schedule::SupplierRetention;
 use crate::source::search::SupplierSearch;
 use crate::tasks::SwarmTasks;
@@ -33,7 +33,7 @@ pub(crate) struct FetchSource {
 }
 
 impl FetchSource {
-    pub(crate) fn new(candidates: Arc<SupplierCandidates>, root: &Cid, tasks: &SwarmTasks) -> Self {
+    pub(crate) fn new(candidates: Arc<BlockSupplierCandidates>, root: &Cid, tasks: &SwarmTasks) -> Self {
         let search = Arc::new(SupplierSearch::new(candidates, root.clone()));
         let running = Arc::clone(&search);
         let _task = AbortOnDropHandle::new(tasks.spawn(async move { running.run().await }));

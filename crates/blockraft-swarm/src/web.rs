@@ -32,17 +32,17 @@ use crate::web_address::ip_of;
 pub(crate) struct WebClient {
     /// `None` in a private network, which dials no unknown server.
     guard: Option<Arc<FilteringResolver>>,
-    /// By [`NamedBy`], without and with TLS: plain HTTP must not depend on the system's certificates.
+    /// By [`UrlProvenance`], without and with TLS: plain HTTP must not depend on the system's certificates.
     clients: [[OnceCell<Client>; 2]; 2],
     /// When each overloaded server may be asked again, and its refusal. The operator's URLs may have credentials, so a
     /// limit that others run into doesn't pause them.
     pauses: Mutex<HashMap<ServerKey, (Instant, String)>>,
 }
 
-type ServerKey = (NamedBy, String);
+type ServerKey = (UrlProvenance, String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum NamedBy {
+pub(crate) enum UrlProvenance {
     Operator,
     /// A client, a router or a redirect supplied the URL.
     Untrusted,
@@ -57,7 +57,7 @@ impl WebClient {
     /// Fails if a URL of the settings needs certificates that the system lacks.
     pub(crate) async fn check(&self, urls: &[Url]) -> Result<(), String> {
         for url in urls {
-            self.client(url, NamedBy::Operator).await.map_err(|reason| format!("{}: {reason}", name_of(url)))?;
+            self.client(url, UrlProvenance::Operator).await.map_err(|reason| format!("{}: {reason}", name_of(url)))?;
         }
         Ok(())
     }
@@ -66,7 +66,7 @@ impl WebClient {
     pub(crate) async fn request(
         &self,
         url: &str,
-        named_by: NamedBy,
+        named_by: UrlProvenance,
         media: &str,
         body: Option<&[u8]>,
     ) -> Result<Response, String> {
@@ -100,16 +100,16 @@ impl WebClient {
         let mut pauses = self.pauses.lock();
         let now = Instant::now();
         pauses.retain(|_, (end, _)| now < *end);
-        if pauses.len() < PAUSES_MAX || server.0 == NamedBy::Operator {
+        if pauses.len() < PAUSES_MAX || server.0 == UrlProvenance::Operator {
             let (end, _) = pauses.entry(server).or_insert_with(|| (now, refusal(response)));
             *end = (now + pause.min(PAUSE_MAX)).max(*end);
         }
     }
 
-    async fn client(&self, url: &Url, named_by: NamedBy) -> Result<&Client, String> {
+    async fn client(&self, url: &Url, named_by: UrlProvenance) -> Result<&Client, String> {
         let guard = match named_by {
-            NamedBy::Operator => None,
-            NamedBy::Untrusted => Some(self.guard.clone().ok_or(CLOSED)?),
+            UrlProvenance::Operator => None,
+            UrlProvenance::Untrusted => Some(self.guard.clone().ok_or(CLOSED)?),
         };
         // A literal address never reaches the resolver. `Url` has brought it into the usual form.
         if let (Some(guard), Some(ip)) = (&guard, ip_of(url)) {
@@ -150,7 +150,7 @@ fn requested_pause(response: &Response) -> Option<Duration> {
 /// One request in a chain of redirects.
 struct RedirectHop {
     url: Url,
-    named_by: NamedBy,
+    named_by: UrlProvenance,
     /// The HTTP `Host` header, if it differs from the URL.
     host: Option<String>,
 }
@@ -167,7 +167,7 @@ impl RedirectHop {
         } else if next.origin() == self.url.origin() {
             self.host.clone()
         } else {
-            return Some(Self { url: next, named_by: NamedBy::Untrusted, host: None });
+            return Some(Self { url: next, named_by: UrlProvenance::Untrusted, host: None });
         };
         // Only the same server gets the password again.
         let mut url = self.url.clone();
@@ -249,17 +249,17 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use reqwest::Url;
 
-    use super::{NamedBy, RedirectHop};
+    use super::{RedirectHop, UrlProvenance};
 
     #[test]
     fn mutated_redirect_locations_pass_trust_and_password_only_to_the_same_server() {
         let url = Url::parse("http://me:secret@localhost:8080/ipfs/a").unwrap();
-        let first = RedirectHop { url, named_by: NamedBy::Operator, host: None };
+        let first = RedirectHop { url, named_by: UrlProvenance::Operator, host: None };
         check_parser(
             &["../b?c=d", "http://a.ipfs.localhost:8080/", "//user@[::1]:8080/", "https://a.test/"],
             |bytes| {
                 let Some(next) = first.next(&String::from_utf8_lossy(bytes)) else { return false };
-                let is_trusted = next.named_by == NamedBy::Operator || next.url.password() == Some("secret");
+                let is_trusted = next.named_by == UrlProvenance::Operator || next.url.password() == Some("secret");
                 assert!(matches!(next.url.scheme(), "http" | "https"));
                 assert_eq!(is_trusted, next.url.origin() == first.url.origin());
                 true

@@ -99,7 +99,7 @@ pub mod metrics {
 /// To give each member its own credentials, use the crate `blockraft-transport-quic`.
 #[cfg(any(feature = "ring", feature = "aws-lc-rs"))]
 pub mod quic {
-    pub use blockraft_transport_quic::{Quic, ShortSecret};
+    pub use blockraft_transport_quic::{Quic, SecretTooShortError};
 }
 
 /// The [`Transport`](transport::Transport) trait for your own network, with building blocks and a conformance suite.

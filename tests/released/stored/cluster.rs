@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, OwnerUpdate, PutOutcome, UnlistedMembers};
+use blockraft_client::{
+    CatalogAuditScope, Client, ClientConfig, Consistency, OwnerUpdate, PutOutcome, UnlistedMemberPolicy,
+};
 use blockraft_types::NodeId;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -126,7 +128,7 @@ impl Cluster {
         let node = NodeId(1);
         let compared = async {
             let mut looks = interval(Duration::from_millis(50));
-            client.begin_catalog_audit(node, AuditScope::Holds).await.unwrap();
+            client.begin_catalog_audit(node, CatalogAuditScope::Holds).await.unwrap();
             loop {
                 let audit = client.catalog_audit_of(node).await.unwrap();
                 if audit.uncompared() == 0 {
@@ -184,7 +186,7 @@ impl Cluster {
         let connect = |member| async {
             let mut config = config.clone();
             config.members = vec![member];
-            config.options.others = UnlistedMembers::Never;
+            config.options.others = UnlistedMemberPolicy::Never;
             config.options.request_time_max = ELECTION_TIME_MAX;
             let slow_client = Client::connect(config.clone()).await.unwrap();
             slow_client.has(&known, Consistency::Linearizable).await.unwrap();

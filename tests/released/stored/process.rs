@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use blockraft_cli::serve::{self, ServeOptions, WhenMissing};
+use blockraft_cli::serve::{self, MissingDataDirAction, ServeOptions};
 use tokio::runtime::Runtime;
 use xtask::live::daemon::Daemon;
 
@@ -15,7 +15,7 @@ pub(crate) fn serve_if_told() -> bool {
     let Some(data_dir) = env::var_os(DATA_DIR) else { return false };
     let options = ServeOptions {
         data_dir: data_dir.into(),
-        missing: WhenMissing::Refuse,
+        missing: MissingDataDirAction::Refuse,
         config: None,
         listen: None,
         block_bytes_max: None,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::ListedBlock;
 use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, WriteError};
-use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -63,7 +63,7 @@ impl BlockDisk {
         Self { shelf: Arc::new(Mutex::new(Shelf { bytes_max: None, ..self.shelf.lock().clone() })) }
     }
 
-    pub(crate) fn write(&self, block: &Block, space: WriteSpace) -> Result<(), NoSpace> {
+    pub(crate) fn write(&self, block: &Block, space: WriteSpaceAllowance) -> Result<(), NoSpace> {
         let shelf = &mut *self.shelf.lock();
         let length = block.bytes().len() as u64;
         if let Some(copy) = shelf.copies.get_mut(block.multihash()) {
@@ -73,8 +73,8 @@ impl BlockDisk {
             return Ok(());
         }
         let capacity = match space {
-            WriteSpace::Common => shelf.bytes_max,
-            WriteSpace::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
+            WriteSpaceAllowance::Common => shelf.bytes_max,
+            WriteSpaceAllowance::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
         };
         if capacity.is_some_and(|capacity| shelf.bytes + length > capacity) {
             return Err(NoSpace);

@@ -231,7 +231,7 @@ pub(crate) fn fair() -> RunParameters {
         clock_permille: vec![1_000; 4],
         replica: ReplicaOptions { core: Config::default(), compaction, ..ReplicaOptions::default() },
         unknown_after_ticks: 60,
-        exchange: blockraft_node_core::payloads::ExchangeConfig::for_ticks_of((TICK_MICROS / 1_000) as u32),
+        exchange: blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of((TICK_MICROS / 1_000) as u32),
         latency: Span { min: 100, max: 500 },
         loss_permille: 0,
         duplication_permille: 0,

@@ -8,7 +8,7 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::block_refs::CODECS_MAX;
 use blockraft_catalog::{
     BlockRecord, BlockRefs, DagLinks, DagNodeId, DagOutcome, ImportLimits, Outcome, PinId, PinLimits, PinMode,
-    PinPhase, SnapshotBlockRefs, StepLimits,
+    PinPhase, PinStepLimits, SnapshotBlockRefs,
 };
 use blockraft_types::{ImportId, LogIndex};
 
@@ -29,7 +29,7 @@ pub(crate) struct Dag {
 type Rows = BTreeMap<Multihash, BlockRecord>;
 
 impl Dag {
-    pub(crate) fn new(steps: StepLimits) -> Self {
+    pub(crate) fn new(steps: PinStepLimits) -> Self {
         Self {
             imports: BTreeMap::new(),
             links: BTreeMap::new(),

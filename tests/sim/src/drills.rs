@@ -8,8 +8,8 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::tiering::{CommandPosition, TierPhase};
 use blockraft_node::internal::simulation::{self, SimulatedProcess};
-use blockraft_node::{BucketOperation, ColdPolicy, GcMode, GcPolicy, NodeConfig, Parts, WriteError, start};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_node::{BucketOperation, GcMode, GcPolicy, NodeConfig, Parts, TieringPolicy, WriteError, start};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_transport::Network;
 use blockraft_types::LogIndex;
 use futures::FutureExt;
@@ -94,7 +94,7 @@ fn shut_down(simulation: &mut Simulation, hosts: &[Host], rng: &mut SeededRng) -
 fn start_from_old_disks(
     simulation: &mut Simulation,
     hosts: &[Host],
-    policy: ColdPolicy,
+    policy: TieringPolicy,
     timeout: u64,
 ) -> Result<(), Violation> {
     let network = Network::new();
@@ -112,7 +112,7 @@ fn start_from_old_disks(
     let is_saved = is_put && simulation.run(deadline, |simulation| acknowledged.get() <= saved(&simulation.env))?;
     conclude(simulation, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;
 
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut keys = Vec::new();
     for (key, bytes) in simulation.env.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
         store.put(key, bytes.clone()).now_or_never();
@@ -142,7 +142,11 @@ fn start_from_old_disks(
 }
 
 /// Tries puts, which the node must refuse, and a purge, which sweeps the bucket without delay.
-async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPolicy, store: MemoryObjects) -> Verdict {
+async fn run_old_node(
+    (mut config, parts): (NodeConfig, Parts),
+    policy: TieringPolicy,
+    store: MemoryObjectStore,
+) -> Verdict {
     config.driver.tick = Duration::from_millis(10);
     let id = config.identity.node;
     let node =

@@ -6,11 +6,11 @@ mod reports;
 
 use core::time::Duration;
 
-use blockraft_catalog::{Outcome, RowPage, StepLimits};
+use blockraft_catalog::{BlockRowPage, Outcome, PinStepLimits};
 use blockraft_log::Anchor;
 use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_transport::Bulk;
-use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
+use blockraft_types::{EntryMetadata, LogIndex, Membership, Message, NodeId, Position, Term};
 
 use crate::bucket::model::BucketModel;
 use crate::bucket::objects::Objects;
@@ -37,7 +37,7 @@ pub(crate) struct Environment {
     pub(crate) now: Time,
     pub(crate) parameters: RunParameters,
     /// The limits for a step of a gradual pin, on all nodes.
-    pub(crate) steps: StepLimits,
+    pub(crate) steps: PinStepLimits,
     /// For pacing, a write counts as so many.
     pub(crate) load_factor: usize,
     /// Draws the disk delays of the nodes.
@@ -80,7 +80,7 @@ struct Fork {
     node_index: usize,
     side: Side,
     /// The entry written by the forced recovery.
-    entry: EntryHead,
+    entry: EntryMetadata,
     /// The last index of the node's newest snapshot before the recovery.
     snapshot: LogIndex,
     /// The number of entries committed before the recovery.
@@ -105,7 +105,7 @@ pub(crate) struct Heard {
     pub(crate) client: usize,
     pub(crate) end: End,
     /// The page of a listing, if one was requested and returned.
-    pub(crate) page: Option<RowPage>,
+    pub(crate) page: Option<BlockRowPage>,
 }
 
 /// How a request ended.
@@ -154,7 +154,7 @@ impl Environment {
         let mut rng = SeededRng::new(seed, 13);
         let dag_nodes_max = rng.between(1, 3) as usize;
         let links_max = rng.between(1, 4) as usize;
-        let steps = StepLimits { dag_nodes_max, links_max };
+        let steps = PinStepLimits { dag_nodes_max, links_max };
         Self {
             now: Time::default(),
             steps,

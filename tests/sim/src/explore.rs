@@ -17,7 +17,7 @@ use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use blockraft_core::Config;
-use blockraft_types::ChangeRefusal;
+use blockraft_types::MembershipChangeRefusal;
 use thiserror::Error;
 
 pub use bounds::{Begin, Bounds, Change, Disk, Order};
@@ -80,7 +80,8 @@ pub fn explore_voters(
     let setting = Setting::new(space.bounds, choose).with_voter_requests(space.requests);
     let mut coverage = VoterCoverage::default();
     let census = search(&setting, states_max, |before, after| {
-        coverage.outdated_requests += u64::from(matches!(after.response, Some(Err(ChangeRefusal::Outdated { .. }))));
+        coverage.outdated_requests +=
+            u64::from(matches!(after.response, Some(Err(MembershipChangeRefusal::Outdated { .. }))));
         for member in after.members() {
             coverage.count(member, before.committed_through());
         }

@@ -1,7 +1,7 @@
 //! Checks read responses against the requested consistency.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::RowPage;
+use blockraft_catalog::BlockRowPage;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, Position};
 
@@ -75,7 +75,7 @@ pub(crate) struct SurveyResponse {
 /// The content of a response about all blocks.
 #[derive(Clone, Debug)]
 pub(crate) enum Survey {
-    Page { after: Option<Multihash>, page: RowPage },
+    Page { after: Option<Multihash>, page: BlockRowPage },
     Count { blocks: u64, bytes: u64 },
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::{Outcome, RecordedOutcome, Session, SessionLimits};
 use blockraft_types::session::PENDING_COMMANDS_MAX;
-use blockraft_types::{Position, RequestId, Sequence, SessionId};
+use blockraft_types::{Position, RequestId, SessionId, SessionSequenceNumber};
 
 use crate::invariant::{Invariant, Verdict, demand};
 
@@ -14,7 +14,7 @@ pub(crate) struct Ledger {
     limits: SessionLimits,
     sessions: BTreeMap<SessionId, Session>,
     /// The outcomes of all request ids ever carried out, also of expired sessions.
-    carried_out: BTreeMap<(SessionId, Sequence), RecordedOutcome>,
+    carried_out: BTreeMap<(SessionId, SessionSequenceNumber), RecordedOutcome>,
 }
 
 impl Ledger {
@@ -67,7 +67,8 @@ impl Ledger {
 
     /// Adds the session opened by a command.
     pub(crate) fn open(&mut self, id: SessionId) {
-        let session = Session { last_used: id.opened, first_unanswered: Sequence(0), settled: BTreeMap::new() };
+        let session =
+            Session { last_used: id.opened, first_unanswered: SessionSequenceNumber(0), settled: BTreeMap::new() };
         self.sessions.insert(id, session);
         self.expire();
     }

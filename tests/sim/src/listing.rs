@@ -3,7 +3,7 @@
 //! It must contain every block present throughout exactly once, and no block absent throughout.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::RowPage;
+use blockraft_catalog::BlockRowPage;
 use blockraft_types::Position;
 
 use crate::invariant::{Invariant, Verdict, demand};
@@ -40,7 +40,7 @@ impl Listing {
     }
 
     /// Adds the next page, as of `position`.
-    pub(crate) fn take(&mut self, page: RowPage, position: Position) -> ListingProgress {
+    pub(crate) fn take(&mut self, page: BlockRowPage, position: Position) -> ListingProgress {
         let first = self.span.map_or(position, |(first, _)| first);
         self.span = Some((first, position));
         self.names.extend(page.rows.into_iter().map(|(name, _)| name));

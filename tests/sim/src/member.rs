@@ -14,7 +14,7 @@ use blockraft_catalog::MemoryTable;
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_log::MemoryDisk;
 use blockraft_node_core::member::config::Identity;
-use blockraft_node_core::member::lost_tail::LostTailError;
+use blockraft_node_core::member::lost_tail::LostLogTailError;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, Membership, NodeId};
 
@@ -277,7 +277,7 @@ impl From<StartError> for Sleep {
     fn from(error: StartError) -> Self {
         match error {
             StartError::Removed { .. } => Self::Removed,
-            StartError::LostTail(LostTailError::NoQuorum { .. }) => Self::Irrecoverable,
+            StartError::LostTail(LostLogTailError::NoQuorum { .. }) => Self::Irrecoverable,
             error => Self::Broken(format!("{error}: {error:?}")),
         }
     }

@@ -12,8 +12,8 @@ use std::ops::Bound;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BlockRecord, CatalogState, Command, DagCommand, DagNodeId, DagOutcome, Label, Names,
-    Outcome, PinId, PinMode, PinPhase, PinRoot, RecordedOutcome, ReferenceChange, Request, Session, SessionLimits,
-    SnapshotBlockRefs, StepLimits, batch,
+    Outcome, PinId, PinMode, PinPhase, PinRoot, PinStepLimits, RecordedOutcome, ReferenceChange, Request, Session,
+    SessionLimits, SnapshotBlockRefs, batch,
 };
 use blockraft_types::{
     ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, RequestId, SessionId, Term,
@@ -118,7 +118,7 @@ impl CatalogContents {
 
 impl Oracle {
     /// The empty history of a group with the members `genesis` and the limits `sessions` and `steps`.
-    pub(crate) fn new(genesis: Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
+    pub(crate) fn new(genesis: Membership, sessions: SessionLimits, steps: PinStepLimits) -> Self {
         Self {
             committed: Vec::new(),
             membership: genesis,

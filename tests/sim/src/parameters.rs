@@ -53,7 +53,7 @@ pub struct RunParameters {
     /// Ticks from a loss of leadership until open proposals are given up as unknown.
     pub unknown_after_ticks: u64,
     /// The limits of the data plane.
-    pub exchange: blockraft_node_core::payloads::ExchangeConfig,
+    pub exchange: blockraft_node_core::payloads::PayloadExchangeConfig,
     /// How long a message takes.
     pub latency: Span,
     /// How often a message vanishes, in thousandths.
@@ -444,10 +444,10 @@ fn session_limits(rng: &mut SeededRng) -> SessionLimits {
 }
 
 /// Draws limits so small that runs reach them.
-fn bounds(rng: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
+fn bounds(rng: &mut SeededRng) -> blockraft_node_core::payloads::PayloadExchangeConfig {
     let put_ticks_max = rng.between(20, 80);
     let push_ticks_max = rng.between(4, 20);
-    blockraft_node_core::payloads::ExchangeConfig {
+    blockraft_node_core::payloads::PayloadExchangeConfig {
         lane_bytes_max: rng.between(100, 600),
         puts_max: rng.between(3, 16) as usize,
         put_bytes_max: rng.between(400, 2_000),

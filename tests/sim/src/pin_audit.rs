@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{
-    CatalogReader, DagNodeId, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table,
+    CatalogReader, DagNodeId, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, ReadRowError, Table,
 };
 
 use crate::invariant::{Invariant, Verdict, demand};
@@ -19,7 +19,7 @@ pub(crate) struct PinAudit {
 }
 
 impl PinAudit {
-    pub(crate) fn of<T: Table>(rows: &CatalogReader<T>) -> Result<Self, RowError> {
+    pub(crate) fn of<T: Table>(rows: &CatalogReader<T>) -> Result<Self, ReadRowError> {
         let mut audit = Self::default();
         for listed in rows.pins(None, LIST_LIMIT_MAX)?.value.items {
             if let ListedPin::Gradual { id, mut pin } = listed {
@@ -124,6 +124,6 @@ impl PinAudit {
     }
 }
 
-pub(crate) fn unreadable(error: RowError) -> (Invariant, String) {
+pub(crate) fn unreadable(error: ReadRowError) -> (Invariant, String) {
     (Invariant::NoAlarm, format!("the pins can't be read: {error}"))
 }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    BlockRecord, CommandAuthor, DagLinks, DagOutcome, Label, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes,
-    PinNames, PinPhase, PinRoot, PinSelection,
+    BlockRecord, CommandAuthor, DagLinks, DagOutcome, Label, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinPhase,
+    PinRoot, PinSelection, UnpinModeFilter, UnpinNameFilter,
 };
 
 use crate::coverage::CoveragePoint;
@@ -32,7 +32,7 @@ impl PinRules<'_> {
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(scope) {
             return DagOutcome::PinnedRecursively;
         }
-        let alike = self.gradual(scope, mode, &PinNames::Only(name.clone()));
+        let alike = self.gradual(scope, mode, &UnpinNameFilter::Only(name.clone()));
         if !waits && !alike.is_empty() && alike.iter().all(|(_, pin)| !pin.request.notes.includes(&notes)) {
             return DagOutcome::OtherNotes;
         }
@@ -81,7 +81,7 @@ impl PinRules<'_> {
 
     /// The existing pin that serves a request.
     pub(crate) fn joined(&self, request: &NewPin) -> Option<PinId> {
-        let alike = self.gradual(request.root, request.mode, &PinNames::Only(request.name.clone()));
+        let alike = self.gradual(request.root, request.mode, &UnpinNameFilter::Only(request.name.clone()));
         let spelled = |root| alike.iter().find(|(_, pin)| pin.request.root == root).map(|(id, _)| *id);
         spelled(PinRoot::any(request.root.dag_node())).filter(|_| request.waits).or_else(|| spelled(request.root))
     }
@@ -91,7 +91,7 @@ impl PinRules<'_> {
         if outcome == DagOutcome::PinComplete
             && let Some(root) = self.dag.gradual.terms(id).and_then(|terms| terms.replaces_direct.take())
         {
-            self.remove_all(root, PinMode::Direct, &PinNames::Only(Label::default()), Reach::Own);
+            self.remove_all(root, PinMode::Direct, &UnpinNameFilter::Only(Label::default()), Reach::Own);
         }
         outcome
     }
@@ -189,21 +189,21 @@ impl PinRules<'_> {
         if successor.is_some_and(|successor| !self.outlasts(successor, selection)) {
             return DagOutcome::PinIncomplete;
         }
-        let takes_all = self.owner().is_none() && *names == PinNames::All && successor.is_none();
+        let takes_all = self.owner().is_none() && *names == UnpinNameFilter::All && successor.is_none();
         let reach = if takes_all { reach } else { Reach::Own };
         let is_version = |(id, _): &(PinId, &Pin)| self.dag.gradual.is_version(*id);
-        let is_kept = modes != PinModes::Only(PinMode::Direct)
+        let is_kept = modes != UnpinModeFilter::Only(PinMode::Direct)
             && self.within(root, PinMode::Recursive, names, reach).iter().any(is_version);
         let mut taken = vec![PinMode::Recursive, PinMode::Direct];
         taken.retain(|mode| {
             self.has_immediate(root, *mode, names) || !self.within(root, *mode, names, reach).iter().all(is_version)
         });
         match modes {
-            PinModes::DirectUnlessRecursive if taken.contains(&PinMode::Recursive) => {
+            UnpinModeFilter::DirectUnlessRecursive if taken.contains(&PinMode::Recursive) => {
                 return DagOutcome::PinnedRecursively;
             }
-            PinModes::Only(only) => taken.retain(|mode| *mode == only),
-            PinModes::Widest => taken.truncate(1),
+            UnpinModeFilter::Only(only) => taken.retain(|mode| *mode == only),
+            UnpinModeFilter::Widest => taken.truncate(1),
             _ => {}
         }
         if is_kept && taken.is_empty() {
@@ -219,7 +219,7 @@ impl PinRules<'_> {
     }
 
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> bool {
-        let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
+        let pins = self.gradual(root, PinMode::Recursive, &UnpinNameFilter::All);
         pins.iter()
             .any(|(_, pin)| pin.phase == PinPhase::Complete && end(self.author.expires) <= end(pin.terms.expires))
             || self.dag.has_pin(root.dag_node(), PinMode::Recursive)
@@ -228,13 +228,13 @@ impl PinRules<'_> {
     /// Whether a complete recursive pin of `root` lies outside a selection.
     fn outlasts(&self, root: PinRoot, selection: &PinSelection) -> bool {
         let stays = |pin: &Pin| !selection.may_take_recursive(pin.request.root, &pin.request.name);
-        let pins = self.gradual(root, PinMode::Recursive, &PinNames::All);
+        let pins = self.gradual(root, PinMode::Recursive, &UnpinNameFilter::All);
         pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete && stays(pin))
             || (self.dag.has_pin(root.dag_node(), PinMode::Recursive)
                 && !selection.may_take_recursive(PinRoot::any(root.dag_node()), &Label::default()))
     }
 
-    fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &PinNames, reach: Reach) {
+    fn remove_all(&mut self, root: PinRoot, mode: PinMode, names: &UnpinNameFilter, reach: Reach) {
         let ids: Vec<PinId> = self.within(root, mode, names, reach).iter().map(|(id, _)| *id).collect();
         for id in ids {
             self.remove_gradual(id);
@@ -255,16 +255,16 @@ impl PinRules<'_> {
         self.dag.gradual.release(id)
     }
 
-    fn has_immediate(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> bool {
+    fn has_immediate(&self, root: PinRoot, mode: PinMode, names: &UnpinNameFilter) -> bool {
         names.contains(&Label::default()) && self.dag.has_pin(root.dag_node(), mode)
     }
 
     /// The selected gradual pins, without those that are being released.
-    pub(crate) fn gradual(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Vec<(PinId, &Pin)> {
+    pub(crate) fn gradual(&self, root: PinRoot, mode: PinMode, names: &UnpinNameFilter) -> Vec<(PinId, &Pin)> {
         self.within(root, mode, names, Reach::Own)
     }
 
-    fn within(&self, root: PinRoot, mode: PinMode, names: &PinNames, reach: Reach) -> Vec<(PinId, &Pin)> {
+    fn within(&self, root: PinRoot, mode: PinMode, names: &UnpinNameFilter, reach: Reach) -> Vec<(PinId, &Pin)> {
         let fits = |pin: &PinRequest| pin.root.matches(&root) && pin.mode == mode && names.contains(&pin.name);
         let pins = self.dag.gradual.visible_to(None).filter(|(_, pin)| fits(&pin.request));
         pins.filter(|(_, pin)| reach == Reach::All || pin.request.owner == self.author.owner).collect()

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    BlockRecord, DagLinks, DagNodeId, DagOutcome, Label, Owner, PinId, PinMode, PinPhase, StepLimits,
+    BlockRecord, DagLinks, DagNodeId, DagOutcome, Label, Owner, PinId, PinMode, PinPhase, PinStepLimits,
 };
 
 use crate::pins::pin::Round;
@@ -19,7 +19,7 @@ use crate::pins::sharing::Shares;
 /// The gradual pins after the last entry.
 #[derive(Clone, Debug)]
 pub(crate) struct Pins {
-    limits: StepLimits,
+    limits: PinStepLimits,
     all: BTreeMap<PinId, Pin>,
     shares: Shares,
     /// The pin that ended last.
@@ -35,7 +35,7 @@ pub(crate) struct Pins {
 }
 
 impl Pins {
-    pub(crate) fn new(limits: StepLimits) -> Self {
+    pub(crate) fn new(limits: PinStepLimits) -> Self {
         Self {
             limits,
             all: BTreeMap::new(),
@@ -219,7 +219,7 @@ impl Pins {
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_catalog::{DagNodeId, Label, Notes, PinId, PinMode, PinRoot, StepLimits};
+    use blockraft_catalog::{DagNodeId, Label, Notes, PinId, PinMode, PinRoot, PinStepLimits};
     use blockraft_types::LogIndex;
 
     use super::{PinRequest, Pins};
@@ -230,7 +230,7 @@ mod tests {
         let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
         let root = PinRoot::any(DagNodeId { multihash, codec: Codec::DAG_CBOR });
         for name in ["", "site"] {
-            let mut pins = Pins::new(StepLimits::FORMAT);
+            let mut pins = Pins::new(PinStepLimits::FORMAT);
             let label = Label::new(name).unwrap();
             let notes = Notes::default();
             pins.open(id(1), PinRequest { root, mode: PinMode::Recursive, name: label, notes, owner: None });

@@ -8,7 +8,7 @@ use blockraft_catalog::tiering::TierPhase;
 use blockraft_catalog::{AnyOutcome, CatalogState, DagOutcome, RecordedOutcome};
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::keeper::KeeperCatalog;
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use blockraft_node_core::payloads::ExchangeStatus;
 use blockraft_node_core::payloads::message::{self, ExchangeMessage};
 use blockraft_types::{Entry, EntryKind, LogIndex, Position, Term};
@@ -29,7 +29,7 @@ pub(crate) struct ReplicaChecks {
     pub(crate) node_index: usize,
     pub(crate) rows: KeeperCatalog,
     pub(crate) blocks: BlockDisk,
-    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) inline: Arc<PendingInlineBlocks>,
 }
 
 impl ReplicaChecks {
@@ -234,7 +234,7 @@ pub(crate) fn check_bounds(env: &mut Environment, node_index: usize, driver: &Dr
 /// A node may report a payload as durable only if its disk has it.
 pub(crate) fn check_receipt(env: &mut Environment, node_index: usize, blocks: &BlockDisk, message: &ExchangeMessage) {
     if let ExchangeMessage::Receipt(receipt) = message
-        && receipt.verdict == message::PushVerdict::Durable
+        && receipt.verdict == message::PayloadPushResult::Durable
         && !blocks.has(&receipt.name)
     {
         let what = format!("node {} gives a receipt for {} that it hasn't", node_index + 1, receipt.name);

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use blockraft_catalog::{
     Command, DagCommand, DagOutcome, ImportHolder, NewPin, PinId, PinPhase, ReferenceTarget, RequestCommand,
 };
-use blockraft_node_core::member::pin_machine::{PinAttemptOutcome, PinFillOutcome, PinMachine, PinStep};
+use blockraft_node_core::member::pin_machine::{GradualPinStepsOutcome, PinAttemptOutcome, PinMachine, PinStep};
 use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{RequestSequencer, SessionId};
 
@@ -111,15 +111,15 @@ impl Requester {
             PinStep::Fill(pin) => {
                 let has_root = oracle.presence(dag.root.multihash()) == Presence::Present;
                 let filled = match outcome {
-                    DagOutcome::PinComplete => PinFillOutcome::Complete,
-                    DagOutcome::PinGoesOn { .. } if self.rng.permille(100) => PinFillOutcome::Partial,
+                    DagOutcome::PinComplete => GradualPinStepsOutcome::Complete,
+                    DagOutcome::PinGoesOn { .. } if self.rng.permille(100) => GradualPinStepsOutcome::Partial,
                     DagOutcome::PinGoesOn { .. } => return Ok(()),
                     DagOutcome::PinStuck { .. } if has_root && oracle.lacks(dag.dag_node(), request.mode) => {
                         self.tasks.push_back(ClientOperation::Command(dag.link()));
                         return Ok(());
                     }
-                    DagOutcome::PinStuck { .. } => PinFillOutcome::Failed,
-                    _ => PinFillOutcome::Gone,
+                    DagOutcome::PinStuck { .. } => GradualPinStepsOutcome::Failed,
+                    _ => GradualPinStepsOutcome::Gone,
                 };
                 (Some(pin), machine.filled(pin, filled))
             }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use blockraft_catalog::RecordedOutcome;
 use blockraft_node_core::member::write_machine::CompletedWrite;
-use blockraft_types::{LogIndex, RequestSequencer, Sequence, SessionId};
+use blockraft_types::{LogIndex, RequestSequencer, SessionId, SessionSequenceNumber};
 
 use crate::client_operation::ClientOperation;
 use crate::environment::End;
@@ -22,14 +22,14 @@ pub(crate) struct Session {
     writes: VecDeque<Write>,
     writes_max: usize,
     /// The write of the current request.
-    asking: Option<Sequence>,
+    asking: Option<SessionSequenceNumber>,
     /// Whether a node refused the session for good.
     is_expired: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Write {
-    sequence: Sequence,
+    sequence: SessionSequenceNumber,
     wanted: ClientOperation,
     /// The highest index of any response before the write's first request.
     min_index: LogIndex,
@@ -89,7 +89,7 @@ impl Session {
         self.asking = None;
     }
 
-    fn ask(&mut self, sequence: Sequence) -> ClientOperation {
+    fn ask(&mut self, sequence: SessionSequenceNumber) -> ClientOperation {
         self.asking = Some(sequence);
         let write = self.writes.iter().find(|write| write.sequence == sequence).expect("it is asked for still");
         write.wanted.clone().with_request_id(self.sequencer.request_id(sequence))

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{AnyCommand, Command, batch};
 use blockraft_driver::high_water::HighWaterMark;
-use blockraft_log::{Batch, LogState};
-use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
+use blockraft_log::{LogState, LogWriteBatch};
+use blockraft_types::message::{AppendVerdict, ElectionPhase, VoteVerdict};
 use blockraft_types::{
     ChainDigest, Entry, EntryKind, HardState, LogIndex, Membership, Message, NodeId, Position, Term,
 };
@@ -89,7 +89,7 @@ impl Shadows {
     pub(crate) fn handed(
         &mut self,
         node: usize,
-        batch: &Batch,
+        batch: &LogWriteBatch,
         has: impl Fn(&Multihash) -> bool,
     ) -> Result<(Change, Truncation), (Invariant, String)> {
         let mut links = Vec::with_capacity(batch.entries.len());
@@ -366,9 +366,9 @@ impl Shadows {
         let HardState { term: durable_term, voted_for } = member.hard_state;
         let me = NodeId(node as u64 + 1);
         let is_prevote = match message {
-            Message::RequestVote(vote) => vote.ballot == Ballot::PreVote,
+            Message::RequestVote(vote) => vote.ballot == ElectionPhase::PreVote,
             Message::RequestVoteReply(reply) => {
-                reply.ballot == Ballot::PreVote && reply.verdict == VoteVerdict::Granted
+                reply.ballot == ElectionPhase::PreVote && reply.verdict == VoteVerdict::Granted
             }
             _ => false,
         };
@@ -382,11 +382,11 @@ impl Shadows {
         // durable. A message sent afterwards is then as good as a message sent in between and long delayed.
         let is_of_this_term = durable_term == message.term();
         match message {
-            Message::RequestVote(vote) if vote.ballot == Ballot::Vote && !voted(me) => {
+            Message::RequestVote(vote) if vote.ballot == ElectionPhase::Vote && !voted(me) => {
                 Err(broken("its own vote isn't durable"))
             }
             Message::RequestVoteReply(reply)
-                if reply.ballot == Ballot::Vote && reply.verdict == VoteVerdict::Granted && !voted(to) =>
+                if reply.ballot == ElectionPhase::Vote && reply.verdict == VoteVerdict::Granted && !voted(to) =>
             {
                 Err(broken("that vote isn't durable"))
             }

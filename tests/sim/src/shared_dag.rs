@@ -2,8 +2,8 @@
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Command, DagCommand, DagLinks, DagNodeId, Label, Names, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot,
-    PinSelection,
+    Command, DagCommand, DagLinks, DagNodeId, Label, Names, NewPin, Notes, PinMode, PinRoot, PinSelection,
+    UnpinModeFilter, UnpinNameFilter,
 };
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_types::LogIndex;
@@ -54,12 +54,13 @@ impl SharedDag {
     }
 
     pub(crate) fn draw_removal(&self, rng: &mut SeededRng) -> PinSelection {
-        let modes = [PinModes::Only(draw_mode(rng)), PinModes::Widest, PinModes::DirectUnlessRecursive];
-        let modes = rng.pick(&modes).filter(|_| rng.permille(600)).unwrap_or(PinModes::Both);
+        let modes =
+            [UnpinModeFilter::Only(draw_mode(rng)), UnpinModeFilter::Widest, UnpinModeFilter::DirectUnlessRecursive];
+        let modes = rng.pick(&modes).filter(|_| rng.permille(600)).unwrap_or(UnpinModeFilter::Both);
         let names = match rng.below(6) {
-            0 => PinNames::Named,
-            1 | 2 => PinNames::Only(draw_label(rng)),
-            _ => PinNames::All,
+            0 => UnpinNameFilter::Named,
+            1 | 2 => UnpinNameFilter::Only(draw_label(rng)),
+            _ => UnpinNameFilter::All,
         };
         let mut selection = PinSelection::new(self.draw_root(rng), modes, names);
         selection.successor = rng.permille(150).then(|| self.draw_root(rng));

@@ -5,11 +5,14 @@ mod upkeep;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_catalog::{BlockRecord, Command, Outcome, RecordedOutcome, Request, RowPage, SessionLimits, StepLimits};
+use blockraft_catalog::{
+    BlockRecord, BlockRowPage, Command, Outcome, PinStepLimits, RecordedOutcome, Request, SessionLimits,
+};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, RequestId, Sequence, SessionId, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, LogIndex, Position, RequestId, SessionId,
+    SessionSequenceNumber, Term,
 };
 
 use crate::admin::Admin;
@@ -53,7 +56,7 @@ impl HighWaterMark {
 
     fn keeping(sessions: SessionLimits) -> Self {
         Self {
-            oracle: Oracle::new(genesis(1), sessions, StepLimits::FORMAT),
+            oracle: Oracle::new(genesis(1), sessions, PinStepLimits::FORMAT),
             chain: ChainDigest::from_bytes([0; 16]),
             next: 1,
         }
@@ -63,7 +66,7 @@ impl HighWaterMark {
         let body = batch::encode(requests, BatchLimits::default()).expect("a few commands fit");
         let position = Position { term: Term(1), index: LogIndex(self.next) };
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(self.chain, position, EntryKind::Command, body.len() as u32, digest);
+        let head = EntryMetadata::chained(self.chain, position, EntryKind::Command, body.len() as u32, digest);
         Entry { head, body }
     }
 
@@ -139,7 +142,7 @@ fn a_stale_response_is_told_from_a_fresh_one() {
 fn a_page_or_a_count_that_is_wrong_or_stale_is_found_out() {
     let (past, here, gone) = deleted();
     let row = BlockRecord { length: 7, created: here };
-    let page = |names: &[Multihash], next| RowPage { rows: names.iter().map(|name| (*name, row)).collect(), next };
+    let page = |names: &[Multihash], next| BlockRowPage { rows: names.iter().map(|name| (*name, row)).collect(), next };
     let says = |consistency, position, survey| {
         let min_index = past.oracle.min_index();
         SurveyResponse { consistency, position, min_index, survey }.check(&past.oracle).is_ok()
@@ -172,7 +175,7 @@ fn a_listing_that_lacks_what_was_always_there_or_names_it_twice_is_found_out() {
         let mut listing = Listing::default();
         for (names, index) in pages {
             let rows = names.iter().map(|name| (*name, BlockRecord { length: 7, created: at(1) })).collect();
-            listing.take(RowPage { rows, next: None }, at(*index));
+            listing.take(BlockRowPage { rows, next: None }, at(*index));
         }
         listing.check(&past.oracle).map_err(|(invariant, _)| invariant)
     };
@@ -234,7 +237,7 @@ fn a_later_request_does_not_excuse_a_refused_write_in_the_log() {
 /// The session opened by the entry at `opened`, with its first request id.
 fn first_request_id(opened: u64) -> (SessionId, RequestId) {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
-    (session, RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) })
+    (session, RequestId { session, sequence: SessionSequenceNumber(1), first_unanswered: SessionSequenceNumber(1) })
 }
 
 fn with_request_id(request_id: RequestId, command: Command) -> Vec<Request> {

@@ -37,7 +37,7 @@ pub(crate) struct Drills {
     /// The drills to run [default: all]
     #[arg(value_name = "NAME")]
     names: Vec<Disaster>,
-    /// Inject this mistake into its drill, and succeed only if the drill fails because of it
+    /// Inject this bug into its drill, and succeed only if the drill fails because of it
     #[arg(long, conflicts_with = "names")]
     control: Option<Control>,
     /// Keep the directory with the logs and the transcript, even after a success
@@ -92,7 +92,7 @@ impl Drills {
 fn check_outcome(outcome: Result<()>, control: Option<Control>) -> Result<String> {
     match (outcome, control) {
         (Ok(()), None) => Ok("passed".to_owned()),
-        (Ok(()), Some(_)) => Err(anyhow!("the injected mistake was not detected")),
+        (Ok(()), Some(_)) => Err(anyhow!("the injected bug was not detected")),
         (Err(error), Some(control)) if error.to_string().contains(control.expectation().1) => {
             Ok(format!("the control failed, as it must: {error}"))
         }

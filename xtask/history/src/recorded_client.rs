@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail};
 use blockraft_blocks::{Block, Multihash};
 use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_client::{
-    Client, ClientConfig, DeleteError, DeleteOutcome, GetError, ListCursor, ListError, OnUnknownOutcome, PutError,
-    PutOutcome, StatError, Unavailable, UnlistedMembers,
+    Client, ClientConfig, DeleteError, DeleteOutcome, GetError, ListCursor, ListError, PutError, PutOutcome, StatError,
+    Unavailable, UnknownOutcomePolicy, UnlistedMemberPolicy,
 };
 use blockraft_types::{NodeId, Position};
 
@@ -75,7 +75,7 @@ impl RecordedClient {
             }
             Reach::Only(node) => {
                 config.members.retain(|member| member.node == node);
-                config.options.others = UnlistedMembers::Never;
+                config.options.others = UnlistedMemberPolicy::Never;
                 if config.members.is_empty() {
                     bail!("node {node} is no member of the cluster");
                 }
@@ -103,7 +103,7 @@ impl RecordedClient {
     /// Puts many blocks per request, and records one operation per block.
     pub async fn put_many(&self, blocks: &[Block]) -> Vec<Operation> {
         let invoked = self.clock.now_ns();
-        let outcomes = self.client.put_many(blocks.to_vec(), OnUnknownOutcome::Resolve).await;
+        let outcomes = self.client.put_many(blocks.to_vec(), UnknownOutcomePolicy::Resolve).await;
         // Many requests ran at once, perhaps to several nodes, and the client doesn't report which node responded for a
         // block. So each block is recorded without a node, and at the highest position of all requests, which every
         // checker accepts.

@@ -7,7 +7,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::dag::profile::{NamedBlock, Profile};
+use blockraft_files::dag::profile::{BlockWithCid, UnixFsProfile};
 use blockraft_history::material;
 
 use crate::car::Leaves;
@@ -19,17 +19,17 @@ use crate::car::Leaves;
 /// # Errors
 /// The file can't be written.
 pub fn write(file: &mut impl Write, leaves: Leaves, version: u32) -> Result<Cid> {
-    let mut top = DirectoryBuilder::new(Profile::KUBO_CID_V1);
+    let mut top = DirectoryBuilder::new(UnixFsProfile::KUBO_CID_V1);
     let mut blocks = Vec::new();
     for first in (0..leaves.blocks).take(DIRECTORIES) {
-        let mut dir = DirectoryBuilder::new(Profile::KUBO_CID_V1);
+        let mut dir = DirectoryBuilder::new(UnixFsProfile::KUBO_CID_V1);
         for number in (first..leaves.blocks).step_by(DIRECTORIES) {
             let content = if number == 0 { leaves.blocks + u64::from(version) } else { number };
             let block = material::block(leaves.seed, content, leaves.block_bytes);
             let cid = block.cid(Codec::RAW);
             let total_size = leaves.block_bytes as u64;
             dir.add(Entry { name: format!("f{number}").into(), cid: cid.clone(), total_size })?;
-            blocks.extend((version == 0 || number == 0).then_some(NamedBlock { cid, block }));
+            blocks.extend((version == 0 || number == 0).then_some(BlockWithCid { cid, block }));
         }
         let mut dir = dir.finish()?;
         if version == 0 || first == 0 {
@@ -40,7 +40,7 @@ pub fn write(file: &mut impl Write, leaves: Leaves, version: u32) -> Result<Cid>
     let top = top.finish()?;
     let (mut encoder, header) = CarEncoder::begin(std::slice::from_ref(&top.cid));
     file.write_all(&header)?;
-    for NamedBlock { cid, block } in blocks.into_iter().chain(top.blocks) {
+    for BlockWithCid { cid, block } in blocks.into_iter().chain(top.blocks) {
         encoder.section(&cid, block.into_bytes()).into_iter().try_for_each(|piece| file.write_all(&piece))?;
     }
     file.flush()?;
@@ -55,7 +55,7 @@ mod tests {
 
     use blockraft_blocks::MemoryStore;
     use blockraft_files::dag::car::CarOptions;
-    use blockraft_files::{MissingLimits, StoreAccess, import, missing};
+    use blockraft_files::{MissingBlockSearchLimits, StoreAccess, import, missing};
 
     use super::{Leaves, write};
 
@@ -67,7 +67,7 @@ mod tests {
             let root = write(&mut file, Leaves { seed: 1, blocks: 250, block_bytes: 16 }, version).unwrap();
             let written = import(&store, file.as_slice(), CarOptions::default(), &|_| {}).await.unwrap().written;
             assert_eq!((written.created, written.present), (blocks, 0));
-            assert_eq!(missing(&store, &[root], MissingLimits::default()).await.unwrap().missing, []);
+            assert_eq!(missing(&store, &[root], MissingBlockSearchLimits::default()).await.unwrap().missing, []);
         }
     }
 }

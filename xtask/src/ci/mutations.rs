@@ -29,7 +29,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     mutated_build::build_with(&mut tests, workspace)?;
     process::run_watched(tests.env(RECORD, records.path()), LIMIT, |line| output.push_str(line))?;
     for name in selection.names() {
-        ensure!(output.contains(&format!("{name} ")), "the test `{name}` is for mistakes, but did not run");
+        ensure!(output.contains(&format!("{name} ")), "the test `{name}` is for mutations, but did not run");
     }
 
     let mut build = workspace.cargo();
@@ -46,7 +46,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 
     let listed = sources::listed_mutations(workspace)?;
     all_were_made(&listed, records.path())?;
-    println!("All {} mistakes were made, in {} tests and the simulator.", listed.len(), selection.names().count());
+    println!("All {} mutations were detected, in {} tests and the simulator.", listed.len(), selection.names().count());
     Ok(())
 }
 
@@ -60,7 +60,7 @@ fn all_were_made(listed: &[Mutation], records: &Path) -> Result<()> {
     }
     ensure!(
         left_out.is_empty(),
-        "these mistakes were never made: {}\n  Fix: choose each in a test under `#[cfg(mutations)]`, or correct \
+        "these mutations were never reached: {}\n  Fix: choose each in a test under `#[cfg(mutations)]`, or correct \
          `detected_by`.",
         left_out.join(", ")
     );

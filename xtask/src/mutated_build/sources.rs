@@ -141,7 +141,7 @@ fn remove_others(dir: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
 pub(crate) const RECORD: &str = "XTASK_MUTATIONS_REACHED";
 
 const SWITCH: &str = r#"
-#[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod mutations {
+#[doc = "Injected bugs. A thread runs the one that was chosen for it."] pub mod mutations {
     extern crate std;
 
     pub const ALL: &[&str] = &[/* names */];

@@ -35,7 +35,7 @@ fn line_ends_and_a_byte_order_mark_of_an_editor_change_nothing() {
 #[test]
 fn a_list_that_is_wrong_is_refused_with_its_file() {
     let refused = |text: &str| format!("{:#}", parse([("tests/mutations/a.toml", text), SOURCES]).unwrap_err());
-    assert!(refused(&MUTATION.repeat(2)).contains("two mistakes named `Forgotten`"));
+    assert!(refused(&MUTATION.repeat(2)).contains("two mutations named `Forgotten`"));
     assert!(refused(&MUTATION.replace("fault 1", "fault 2")).contains("sources.toml doesn't explain"));
     assert!(refused(&MUTATION.replace("mutated", "mutatedd")).contains("tests/mutations/a.toml"));
     assert!(refused(&MUTATION.replace("remember();\nkeep();", "")).contains("names no text"));

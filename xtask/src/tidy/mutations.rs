@@ -12,7 +12,7 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let listed = match mutations::parse(lists.map(|file| (file.path.as_str(), file.text.as_str()))) {
         Ok(listed) => listed,
         Err(error) => {
-            return vec![Finding::in_file(DIRECTORY, format!("{error:#}"), "see how the other mistakes are listed")];
+            return vec![Finding::in_file(DIRECTORY, format!("{error:#}"), "see how the other mutations are listed")];
         }
     };
     let mut changes = BTreeMap::<&str, Vec<Change<'_>>>::new();

@@ -38,7 +38,7 @@ pub enum OpenError {
 
 /// An open database.
 #[derive(Debug)]
-pub(crate) struct Database {
+pub(crate) struct BlockDatabase {
     database: DB,
     /// Blocks with damaged bytes: a put writes them again.
     damaged: Mutex<HashSet<Multihash>>,
@@ -64,7 +64,7 @@ pub(crate) enum WriteOutcome {
     Deleted(DeleteOutcome),
 }
 
-impl Database {
+impl BlockDatabase {
     pub(crate) fn open(path: &Path, garbage_bytes_min: u64) -> Result<Self, OpenError> {
         let mut options = Options::default();
         options.create_if_missing(true);

@@ -8,12 +8,12 @@
 use std::sync::Weak;
 use std::sync::mpsc::Receiver;
 
-use crate::database::Database;
+use crate::database::BlockDatabase;
 
 /// Runs the thread `blocks-rocksdb-reclaim`, until no sender is left or the database is closed.
 ///
 /// The first check covers garbage from before the store was opened.
-pub(crate) fn run(database: &Weak<Database>, deleted: &Receiver<()>) {
+pub(crate) fn run(database: &Weak<BlockDatabase>, deleted: &Receiver<()>) {
     loop {
         let Some(open) = database.upgrade() else { return };
         // The error is ignored: the next write reports a disk failure, and closing the store cancels a compaction.

@@ -11,7 +11,7 @@ use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::database::{Database, OpenError, WriteOperation, WriteOutcome, check};
+use crate::database::{BlockDatabase, OpenError, WriteOperation, WriteOutcome, check};
 use crate::reclaimer;
 use crate::writer::{self, WriterRequest};
 
@@ -19,7 +19,7 @@ use crate::writer::{self, WriterRequest};
 #[derive(Debug)]
 pub struct RocksStore {
     /// `None` once closed. Threads hold the database only while they serve a call.
-    database: RwLock<Option<Arc<Database>>>,
+    database: RwLock<Option<Arc<BlockDatabase>>>,
     writes: Mutex<Option<Sender<WriterRequest>>>,
     reads: Mutex<Option<Sender<ReadJob>>>,
     queue: Arc<Semaphore>,
@@ -48,7 +48,7 @@ impl RocksStore {
 
     /// Like `open`, but reclaims space once there are `garbage_bytes_min` bytes of garbage.
     pub(crate) fn open_reclaiming(path: &Path, garbage_bytes_min: u64) -> Result<Self, OpenError> {
-        let database = Arc::new(Database::open(path, garbage_bytes_min)?);
+        let database = Arc::new(BlockDatabase::open(path, garbage_bytes_min)?);
         let (deleted, to_reclaim) = mpsc::sync_channel(1);
         let (writes, to_write) = mpsc::channel();
         let (reads, to_read) = mpsc::channel::<ReadJob>();
@@ -119,7 +119,7 @@ impl RocksStore {
         failure.map_or(Ok(written), Err)
     }
 
-    fn with_database<T>(&self, ask: impl FnOnce(&Database) -> Result<T, rocksdb::Error>) -> Result<T, ReadError> {
+    fn with_database<T>(&self, ask: impl FnOnce(&BlockDatabase) -> Result<T, rocksdb::Error>) -> Result<T, ReadError> {
         let database = self.database.read();
         read(ask(database.as_ref().ok_or(ReadError::Closed)?))
     }
@@ -184,7 +184,7 @@ impl BlockStore for RocksStore {
     }
 
     async fn count(&self) -> Result<u64, ReadError> {
-        self.with_database(Database::count)
+        self.with_database(BlockDatabase::count)
     }
 
     async fn flush(&self) -> Result<(), WriteError> {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::WriteError;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::database::{Database, WriteOperation, WriteOutcome};
+use crate::database::{BlockDatabase, WriteOperation, WriteOutcome};
 
 /// A request to the writer thread.
 pub(crate) enum WriterRequest {
@@ -23,7 +23,7 @@ pub(crate) enum WriterRequest {
 /// Runs the thread `blocks-rocksdb-write`, until no sender is left or the database is closed.
 ///
 /// Sends a signal on `deleted` when a check for garbage is due.
-pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>, deleted: &SyncSender<()>) {
+pub(crate) fn run(database: &Weak<BlockDatabase>, received: &Receiver<WriterRequest>, deleted: &SyncSender<()>) {
     let mut poisoned_by = None;
     while let Ok(first) = received.recv() {
         let Some(database) = database.upgrade() else { return };

@@ -13,8 +13,8 @@ use crate::compaction::CompactionThreshold;
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
-use crate::segments::{MoreFiles, Segments, VouchedWrite, Write, Written};
-use crate::size_limit::SizeLimit;
+use crate::segments::{FileHandleAvailability, Segments, VouchedWrite, Write, Written};
+use crate::size_limit::StoreSizeLimit;
 
 impl Segments {
     /// Carries out `writes` in order, durably, with one sync, and returns the result of each.
@@ -37,15 +37,15 @@ impl Segments {
     }
 
     fn try_write(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, StoreFailure> {
-        if self.more_files == MoreFiles::Refused {
-            self.more_files = MoreFiles::Doubtful;
+        if self.more_files == FileHandleAvailability::Refused {
+            self.more_files = FileHandleAvailability::Doubtful;
         }
         self.space_to_compact = SpaceCheck::Expected;
         let free_bytes = self.disk_free_bytes()?;
         let reserve_bytes = self.options.reserve_bytes;
         let reserved = ReservedBytes {
             of_disk: reserve_bytes,
-            of_size_limit: self.size_limit.map_or(0, SizeLimit::reserve_bytes),
+            of_size_limit: self.size_limit.map_or(0, StoreSizeLimit::reserve_bytes),
         };
         let mut available_bytes = free_bytes + self.active.reserved_bytes();
         let mut batch = self.locate_together(writes)?;

@@ -28,7 +28,7 @@ use crate::format::{FooterEntry, RecordKind};
 use crate::header_footer::{read_header, read_table};
 use crate::index::{BlockLocation, DeadRecordTracking, IndexCheckpoint};
 use crate::scan::{ScannedRegion, header_at, read_or_zero, scan};
-use crate::segments::{IndexFlush, MoreFiles, Segments};
+use crate::segments::{FileHandleAvailability, IndexFlushOutcome, Segments};
 
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Segments {
     #[must_use]
     pub fn has_compaction_due(&self, threshold: CompactionThreshold) -> bool {
         let may_begin = !self.is_poisoned()
-            && self.more_files != MoreFiles::Refused
+            && self.more_files != FileHandleAvailability::Refused
             && self.space_to_compact == SpaceCheck::Expected;
         may_begin && (self.compaction.is_some() || self.worth_emptying(threshold).is_some())
     }
@@ -81,7 +81,7 @@ impl Segments {
         if self.is_outgrown(0) && self.reserve(0)? == SpaceCheck::Expected {
             self.roll_if_outgrown(0)?;
         }
-        if self.more_files == MoreFiles::Refused {
+        if self.more_files == FileHandleAvailability::Refused {
             // The copies would make the active segment exceed its limits even further.
             return Ok(());
         }
@@ -102,23 +102,23 @@ impl Segments {
         {
             records += 1;
             match self.carry(&mut batch, &emptied, entry)? {
-                RecordOutcome::Copied { bytes } => copied += bytes,
-                RecordOutcome::Meaningless => {}
-                RecordOutcome::NoSpace => {
+                RecordCompactionOutcome::Copied { bytes } => copied += bytes,
+                RecordCompactionOutcome::Meaningless => {}
+                RecordCompactionOutcome::NoSpace => {
                     emptied.left.push_front(entry);
                     break;
                 }
                 // The file was removed, so its other records must be copied now, without waiting for this block's
                 // repair.
-                RecordOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
-                RecordOutcome::Unreadable(multihash) => unreadable = Some(multihash),
+                RecordCompactionOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
+                RecordCompactionOutcome::Unreadable(multihash) => unreadable = Some(multihash),
             }
         }
         self.status.bytes_copied += copied;
         self.commit(batch)?;
         if let Some(multihash) = unreadable {
             self.hold(emptied.segment, Some(multihash));
-        } else if !emptied.left.is_empty() || self.conclude(emptied.segment)? == IndexFlush::Later {
+        } else if !emptied.left.is_empty() || self.conclude(emptied.segment)? == IndexFlushOutcome::Later {
             self.compaction = Some(emptied);
         }
         Ok(())
@@ -136,7 +136,7 @@ impl Segments {
         }
         if is_active {
             self.roll()?;
-            if self.more_files == MoreFiles::Refused {
+            if self.more_files == FileHandleAvailability::Refused {
                 return Ok(None);
             }
         }
@@ -218,36 +218,36 @@ impl Segments {
         batch: &mut IndexBatch,
         from: &CompactionSource,
         entry: FooterEntry,
-    ) -> Result<RecordOutcome, StoreFailure> {
+    ) -> Result<RecordCompactionOutcome, StoreFailure> {
         let bytes = entry.kind.record_bytes(entry.length);
         match entry.kind {
-            RecordKind::Void => Ok(RecordOutcome::Meaningless),
+            RecordKind::Void => Ok(RecordCompactionOutcome::Meaningless),
             RecordKind::Tombstone(multihash) => {
                 if !self.is_tombstone_live(batch, &multihash, from.segment)? {
-                    return Ok(RecordOutcome::Meaningless);
+                    return Ok(RecordCompactionOutcome::Meaningless);
                 }
                 if !self.find_space(bytes)? {
-                    return Ok(RecordOutcome::NoSpace);
+                    return Ok(RecordCompactionOutcome::NoSpace);
                 }
                 self.append_tombstone(batch, &multihash)?;
-                Ok(RecordOutcome::Copied { bytes })
+                Ok(RecordCompactionOutcome::Copied { bytes })
             }
             RecordKind::Block(multihash) => {
                 let here = BlockLocation { segment: from.segment, offset: entry.offset, length: entry.length };
                 if batch.locate(&multihash)? != Some(here) {
                     batch.forget_dead(&multihash, from.segment)?;
-                    return Ok(RecordOutcome::Meaningless);
+                    return Ok(RecordCompactionOutcome::Meaningless);
                 }
                 if !self.find_space(bytes)? {
-                    return Ok(RecordOutcome::NoSpace);
+                    return Ok(RecordCompactionOutcome::NoSpace);
                 }
                 let Some((body, body_crc)) = self.read_intact(from, &multihash, &here)? else {
                     self.reader.remember_damaged(multihash, here);
-                    return Ok(RecordOutcome::Unreadable(multihash));
+                    return Ok(RecordCompactionOutcome::Unreadable(multihash));
                 };
                 let location = self.append(entry.kind, &body, body_crc)?;
                 batch.add_copy(&multihash, location)?;
-                Ok(RecordOutcome::Copied { bytes })
+                Ok(RecordCompactionOutcome::Copied { bytes })
             }
         }
     }
@@ -298,15 +298,15 @@ impl Segments {
     }
 
     /// Removes a segment without live records, once the index is durable. The copies are synced already.
-    fn conclude(&mut self, segment: u64) -> Result<IndexFlush, StoreFailure> {
+    fn conclude(&mut self, segment: u64) -> Result<IndexFlushOutcome, StoreFailure> {
         if self.space.usage(segment).is_some_and(|usage| usage.live_bytes > 0) {
             // According to the index, the segment still has blocks, though neither footer nor scan found them. The
             // blocks stay damaged, not absent.
             self.hold(segment, None);
-            return Ok(IndexFlush::Now);
+            return Ok(IndexFlushOutcome::Now);
         }
-        if self.flush_index()? == IndexFlush::Later {
-            return Ok(IndexFlush::Later);
+        if self.flush_index()? == IndexFlushOutcome::Later {
+            return Ok(IndexFlushOutcome::Later);
         }
         let remove = || format!("remove segment {segment}");
         self.reader.files().remove(segment);
@@ -316,12 +316,12 @@ impl Segments {
         self.status.segments_removed += 1;
         let checkpoint = IndexCheckpoint { up_to: self.active.tail(), blocks: self.blocks };
         self.index.write([], [], [(segment, None)], checkpoint).map_err(StoreFailure::of_index("write"))?;
-        Ok(IndexFlush::Now)
+        Ok(IndexFlushOutcome::Now)
     }
 }
 
 /// The result for one record of a segment under compaction.
-enum RecordOutcome {
+enum RecordCompactionOutcome {
     Copied {
         bytes: u64,
     },

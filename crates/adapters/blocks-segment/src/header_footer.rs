@@ -6,12 +6,12 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 
 use crate::disk::DiskFile;
 use crate::format::footer::{self, TRAILER_BYTES};
-use crate::format::segment::{HeaderFound, RECORDS_FROM};
+use crate::format::segment::{DecodedSegmentHeader, RECORDS_FROM};
 use crate::format::{FooterEntry, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::scan::read_or_zero;
 
 /// A sealed segment's table.
-pub(crate) struct SealedTable {
+pub(crate) struct SealedSegmentFooter {
     pub(crate) entries: Vec<FooterEntry>,
     /// Where the records end.
     pub(crate) tail: u64,
@@ -20,13 +20,13 @@ pub(crate) struct SealedTable {
 /// The header of a segment file, if intact and of the current version.
 pub(crate) fn read_header(file: &dyn DiskFile) -> io::Result<Option<SegmentHeader>> {
     Ok(match read_any_header(file)? {
-        HeaderFound::Current(header) => Some(header),
-        HeaderFound::Newer { .. } | HeaderFound::Damaged => None,
+        DecodedSegmentHeader::Current(header) => Some(header),
+        DecodedSegmentHeader::Newer { .. } | DecodedSegmentHeader::Damaged => None,
     })
 }
 
 /// The header of a segment file, in any version or damaged.
-pub(crate) fn read_any_header(file: &dyn DiskFile) -> io::Result<HeaderFound> {
+pub(crate) fn read_any_header(file: &dyn DiskFile) -> io::Result<DecodedSegmentHeader> {
     let mut bytes = vec![0; RECORDS_FROM as usize];
     let read = read_or_zero(file, &mut bytes, 0)?;
     Ok(SegmentHeader::decode(bytes.get(..read).unwrap_or_default()))
@@ -42,7 +42,7 @@ pub(crate) fn read_trailer(file: &dyn DiskFile, mark: RecordMagic) -> io::Result
 }
 
 /// The footer of a sealed segment, if intact.
-pub(crate) fn read_table(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SealedTable>> {
+pub(crate) fn read_table(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SealedSegmentFooter>> {
     let Some(trailer) = read_trailer(file, mark)? else { return Ok(None) };
     // The trailer is intact and says that the table fits the file, so the allocation is no larger than the file.
     let mut table = vec![0; trailer.table_bytes as usize];
@@ -51,5 +51,5 @@ pub(crate) fn read_table(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<O
         entry.offset <= trailer.table_from && (entry.kind == RecordKind::Void || entry.length <= BLOCK_BYTES_MAX)
     };
     let entries = footer::decode(&table, &trailer).filter(|entries| entries.iter().all(is_possible));
-    Ok(entries.map(|entries| SealedTable { entries, tail: trailer.table_from }))
+    Ok(entries.map(|entries| SealedSegmentFooter { entries, tail: trailer.table_from }))
 }

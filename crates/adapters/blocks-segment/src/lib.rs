@@ -23,7 +23,7 @@
 //!   reserve, puts are rejected and deletes and compaction continue. Puts are also rejected if a disk quota prevents
 //!   allocating the next extent; in that case the reserve is kept only if the reported free space reflects the quota.
 //! - [`SegmentStore::size_limit_bytes`] limits the total size of the segment files.
-//! - The number of open files is limited regardless of the number of segments: see [`OpenFiles`]. Puts that need a new
+//! - The number of open files is limited regardless of the number of segments: see [`OpenFileLimits`]. Puts that need a new
 //!   segment are rejected for as long as the process is at its file descriptor limit.
 //! - You can delete the index while the store is closed; it is rebuilt from the segments on the next open. A store
 //!   opened by path also rebuilds its index as soon as a call finds it corrupt. Calls wait for the rebuild, and a write
@@ -97,7 +97,7 @@ mod writer;
 
 pub use compaction::CompactionThreshold;
 pub use disk::{DirectoryDisk, Disk, DiskFile, MemoryDisk};
-pub use options::{OpenFiles, Options};
+pub use options::{OpenFileLimits, Options};
 pub use recovery::OpenError;
 pub use recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 pub use segments::{Segments, Write, Written};

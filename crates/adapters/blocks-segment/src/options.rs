@@ -30,7 +30,7 @@ pub struct Options {
 /// Files in use don't count towards these limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct OpenFiles {
+pub struct OpenFileLimits {
     /// The number of segment files to keep open. Reading a block from any other segment opens its file first.
     pub segments: usize,
     /// The number of index files to keep open.
@@ -39,7 +39,7 @@ pub struct OpenFiles {
     pub index_cache_bytes: usize,
 }
 
-impl OpenFiles {
+impl OpenFileLimits {
     /// Keeps up to `segments` segment files open, and the default number of index files.
     #[must_use]
     pub fn new(segments: usize) -> Self {
@@ -59,7 +59,7 @@ impl OpenFiles {
     }
 }
 
-impl Default for OpenFiles {
+impl Default for OpenFileLimits {
     /// Uses a share of the process's current limit on open files: a quarter for segments, but at most 4,096, and an
     /// eighth for the index, but at most 1,024.
     fn default() -> Self {

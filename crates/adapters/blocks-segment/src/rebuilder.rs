@@ -15,7 +15,7 @@ use tracing::{error, warn};
 use crate::disk::Disk;
 use crate::files::SegmentFiles;
 use crate::index::{BlockIndex, IndexCheckpoint, RecordPosition};
-use crate::options::{OpenFiles, Options};
+use crate::options::{OpenFileLimits, Options};
 use crate::reader::{SegmentReader, index_failed};
 use crate::recovery::OpenError;
 use crate::segments::Segments;
@@ -26,12 +26,12 @@ pub(crate) struct IndexRebuilder {
     disk: Arc<dyn Disk>,
     health: Arc<DatabaseHealth>,
     options: Options,
-    files: OpenFiles,
+    files: OpenFileLimits,
     rebuilds_left: u32,
 }
 
 impl IndexRebuilder {
-    pub(crate) fn new(disk: Arc<dyn Disk>, index: &Path, options: Options, files: OpenFiles) -> Self {
+    pub(crate) fn new(disk: Arc<dyn Disk>, index: &Path, options: Options, files: OpenFileLimits) -> Self {
         Self { disk, health: Arc::new(DatabaseHealth::of(index)), options, files, rebuilds_left: REBUILDS_MAX }
     }
 
@@ -45,7 +45,7 @@ impl IndexRebuilder {
     /// Reopens `segments` if their index is damaged, and returns whether they have a new index. A failed rebuild
     /// poisons the store. So does a rebuild that misses records, because callers check for lost blocks only after they
     /// open the store.
-    pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &CurrentReader) -> bool {
+    pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &SegmentReaderSlot) -> bool {
         if !self.health.is_damaged() || segments.is_poisoned_for_good {
             return false;
         }
@@ -123,9 +123,9 @@ fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
 
 /// The reader of a store. There is none during a rebuild, so that no read sees a half-built index.
 #[derive(Clone, Debug)]
-pub(crate) struct CurrentReader(Arc<RwLock<Option<Arc<SegmentReader>>>>);
+pub(crate) struct SegmentReaderSlot(Arc<RwLock<Option<Arc<SegmentReader>>>>);
 
-impl CurrentReader {
+impl SegmentReaderSlot {
     pub(crate) fn new(reader: Arc<SegmentReader>) -> Self {
         Self(Arc::new(RwLock::new(Some(reader))))
     }

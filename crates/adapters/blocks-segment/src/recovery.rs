@@ -39,16 +39,16 @@ use crate::disk::{Disk, DiskFile};
 use crate::failure::StoreFailure;
 use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
-use crate::format::segment::{HeaderFound, RECORDS_FROM, VERSION};
+use crate::format::segment::{DecodedSegmentHeader, RECORDS_FROM, VERSION};
 use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader};
 use crate::header_footer::{read_any_header, read_table, read_trailer};
 use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking, IndexCheckpoint, RecordPosition};
-use crate::options::{InvalidOption, OpenFiles, Options};
+use crate::options::{InvalidOption, OpenFileLimits, Options};
 use crate::reader::SegmentReader;
 use crate::recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 use crate::retrying::RetryingFile;
-use crate::scan::{BodyStatus, ScannedRegion, SegmentScan, scan};
-use crate::segments::{Segments, SegmentsInit};
+use crate::scan::{RecordBodyStatus, ScannedRegion, SegmentScan, scan};
+use crate::segments::{RecoveredSegmentParts, Segments};
 use crate::space::SpaceAccounting;
 
 /// Why a store didn't open.
@@ -98,7 +98,7 @@ impl Segments {
     ///
     /// [`OpenError`].
     pub fn open(disk: Arc<dyn Disk>, table: Arc<dyn Table>, options: Options) -> Result<Self, OpenError> {
-        Self::open_bounded(disk, table, options, OpenFiles::default())
+        Self::open_bounded(disk, table, options, OpenFileLimits::default())
     }
 
     /// As [`open`](Self::open), with the given limit on open files.
@@ -110,7 +110,7 @@ impl Segments {
         disk: Arc<dyn Disk>,
         table: Arc<dyn Table>,
         options: Options,
-        files: OpenFiles,
+        files: OpenFileLimits,
     ) -> Result<Self, OpenError> {
         Self::open_synced(disk, BlockIndex::new(table), options, files, None)
     }
@@ -120,7 +120,7 @@ impl Segments {
         disk: Arc<dyn Disk>,
         index: BlockIndex,
         options: Options,
-        files: OpenFiles,
+        files: OpenFileLimits,
         synced: Option<RecordPosition>,
     ) -> Result<Self, OpenError> {
         options.check()?;
@@ -156,7 +156,12 @@ struct Segment {
 }
 
 impl StoreRecovery {
-    fn begin(disk: Arc<dyn Disk>, index: BlockIndex, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
+    fn begin(
+        disk: Arc<dyn Disk>,
+        index: BlockIndex,
+        options: Options,
+        files: OpenFileLimits,
+    ) -> Result<Self, OpenError> {
         let covered = index.checkpoint().map_err(StoreFailure::of_index("read"))?;
         let covered = match covered {
             Some(covered) => covered,
@@ -227,7 +232,16 @@ impl StoreRecovery {
         self.reader.set_lost(self.lost_ranges(active.tail()));
         let Self { disk, index, reader, options, checkpoint: covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
-        Ok(Segments::from_parts(SegmentsInit { disk, index, reader, options, active, space, blocks, recovered }))
+        Ok(Segments::from_parts(RecoveredSegmentParts {
+            disk,
+            index,
+            reader,
+            options,
+            active,
+            space,
+            blocks,
+            recovered,
+        }))
     }
 
     /// The ranges without readable records: the gaps, and everything past the end of each file. New records will be
@@ -264,12 +278,12 @@ impl StoreRecovery {
                 file.reconcile(synced).map_err(StoreFailure::to(|| format!("sync segment {number}")))?;
             }
             match read_any_header(&RetryingFile::new(file.clone())).map_err(StoreFailure::to(|| reading(number)))? {
-                HeaderFound::Current(header) if header.number == number => {
+                DecodedSegmentHeader::Current(header) if header.number == number => {
                     self.reader.files().add(number, file);
                     segments.push((number, header.mark));
                 }
-                HeaderFound::Newer { version } => return Err(OpenError::Newer { file: name, version }),
-                HeaderFound::Current(_) | HeaderFound::Damaged => {
+                DecodedSegmentHeader::Newer { version } => return Err(OpenError::Newer { file: name, version }),
+                DecodedSegmentHeader::Current(_) | DecodedSegmentHeader::Damaged => {
                     let file_bytes = file.length().map_err(StoreFailure::to(|| reading(number)))?;
                     let is_torn =
                         Some(number) == last && file_bytes <= RECORDS_FROM && self.checkpoint.up_to.segment < number;
@@ -380,7 +394,7 @@ impl StoreRecovery {
         for found in scanned.found {
             self.note_damage(segment.number, &found);
             let ScannedRegion::Record { entry, body, .. } = found else { continue };
-            if body == BodyStatus::Damaged
+            if body == RecordBodyStatus::Damaged
                 && synced <= entry.offset
                 && let Some(multihash) = entry.kind.multihash()
                 && self.index.get(multihash).map_err(StoreFailure::of_index("read"))?.is_some()
@@ -463,7 +477,7 @@ impl StoreRecovery {
 
     fn note_damage(&mut self, segment: u64, found: &ScannedRegion) {
         match found {
-            ScannedRegion::Record { entry, body: BodyStatus::Damaged, .. } => {
+            ScannedRegion::Record { entry, body: RecordBodyStatus::Damaged, .. } => {
                 let at = BlockLocation { segment, offset: entry.offset, length: entry.length };
                 self.damaged.extend(entry.kind.multihash().map(|multihash| (*multihash, at)));
             }
@@ -558,7 +572,7 @@ impl StoreRecovery {
 /// The end of the last range that a read error may have turned into a gap or a torn record.
 fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option<u64> {
     let is_hidden = |found: &&ScannedRegion| match found {
-        ScannedRegion::Record { entry, body, .. } => *body == BodyStatus::Damaged && synced <= entry.offset,
+        ScannedRegion::Record { entry, body, .. } => *body == RecordBodyStatus::Damaged && synced <= entry.offset,
         ScannedRegion::Gap(_) => true,
     };
     file.has_failed().then(|| scanned.found.iter().rfind(is_hidden)).flatten().map(|found| found.range().end)

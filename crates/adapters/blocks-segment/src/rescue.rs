@@ -9,7 +9,7 @@ use tracing::warn;
 use crate::active::SpaceCheck;
 use crate::compaction::CompactionThreshold;
 use crate::failure::StoreFailure;
-use crate::segments::{MoreFiles, Segments};
+use crate::segments::{FileHandleAvailability, Segments};
 
 impl Segments {
     /// Copies the readable records of a missing segment, and gives up the rest. Without free space or file descriptors
@@ -22,8 +22,8 @@ impl Segments {
         if !self.reader.files().is_missing(segment) {
             return Ok(());
         }
-        if self.more_files == MoreFiles::Refused {
-            self.more_files = MoreFiles::Doubtful;
+        if self.more_files == FileHandleAvailability::Refused {
+            self.more_files = FileHandleAvailability::Doubtful;
         }
         self.space_to_compact = SpaceCheck::Expected;
         let is_active = segment == self.active.number();
@@ -31,7 +31,7 @@ impl Segments {
         // Copies must not be written to a file that was deleted too.
         if self.reader.files().is_missing(self.active.number()) {
             self.roll()?;
-            if self.more_files == MoreFiles::Refused {
+            if self.more_files == FileHandleAvailability::Refused {
                 return Ok(());
             }
         }

@@ -20,14 +20,14 @@ pub(crate) struct SegmentScan {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ScannedRegion {
     /// A record with an intact header.
-    Record { entry: FooterEntry, synced: u64, body: BodyStatus },
+    Record { entry: FooterEntry, synced: u64, body: RecordBodyStatus },
     /// Bytes without an intact record header.
     Gap(Range<u64>),
 }
 
 /// The state of a record's body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BodyStatus {
+pub(crate) enum RecordBodyStatus {
     Intact,
     /// The checksum is wrong, or the file ends within the body.
     Damaged,
@@ -44,7 +44,7 @@ impl ScannedRegion {
     }
 
     pub(crate) fn is_intact(&self) -> bool {
-        matches!(self, Self::Record { body: BodyStatus::Intact | BodyStatus::Unread, .. })
+        matches!(self, Self::Record { body: RecordBodyStatus::Intact | RecordBodyStatus::Unread, .. })
     }
 }
 
@@ -66,7 +66,7 @@ impl SegmentScan {
             let body_end = entry.offset + entry.kind.header_bytes() + u64::from(entry.length);
             if entry.kind == RecordKind::Void || body_end <= file_bytes {
                 end = end.max(last.range().end);
-            } else if *body == BodyStatus::Unread {
+            } else if *body == RecordBodyStatus::Unread {
                 synced = synced.max(last.range().end);
             }
         }
@@ -97,11 +97,13 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: RecordMagic, bodies_from: u64) -> 
         let entry = FooterEntry { kind: header.kind, offset, length: header.length };
         let body_from = offset + header.kind.header_bytes();
         let body = match header.kind {
-            RecordKind::Tombstone(_) | RecordKind::Void => BodyStatus::Intact,
-            RecordKind::Block(_) if offset < bodies_from => BodyStatus::Unread,
-            RecordKind::Block(_) if body_from + u64::from(header.length) > file_bytes => BodyStatus::Damaged,
-            RecordKind::Block(_) if body_crc(file, body_from, header.length)? == header.body_crc => BodyStatus::Intact,
-            RecordKind::Block(_) => BodyStatus::Damaged,
+            RecordKind::Tombstone(_) | RecordKind::Void => RecordBodyStatus::Intact,
+            RecordKind::Block(_) if offset < bodies_from => RecordBodyStatus::Unread,
+            RecordKind::Block(_) if body_from + u64::from(header.length) > file_bytes => RecordBodyStatus::Damaged,
+            RecordKind::Block(_) if body_crc(file, body_from, header.length)? == header.body_crc => {
+                RecordBodyStatus::Intact
+            }
+            RecordKind::Block(_) => RecordBodyStatus::Damaged,
         };
         scanned.found.push(ScannedRegion::Record { entry, synced: header.synced, body });
         offset += header.record_bytes();
@@ -119,9 +121,9 @@ fn read_ahead(file: &dyn DiskFile, mark: RecordMagic, from: u64, bodies_from: u6
         let header = RecordHeader::decode(bytes, mark, offset)?;
         let body = bytes.get(header.kind.header_bytes() as usize..)?.get(..header.length as usize)?;
         let body = match header.kind {
-            RecordKind::Block(_) if offset < bodies_from => BodyStatus::Unread,
+            RecordKind::Block(_) if offset < bodies_from => RecordBodyStatus::Unread,
             RecordKind::Block(_) if crc32c::crc32c(body) != header.body_crc => return None,
-            RecordKind::Block(_) | RecordKind::Tombstone(_) | RecordKind::Void => BodyStatus::Intact,
+            RecordKind::Block(_) | RecordKind::Tombstone(_) | RecordKind::Void => RecordBodyStatus::Intact,
         };
         let entry = FooterEntry { kind: header.kind, offset, length: header.length };
         Some(ScannedRegion::Record { entry, synced: header.synced, body })

@@ -21,7 +21,7 @@ use crate::index::{BlockIndex, BlockLocation};
 use crate::options::Options;
 use crate::reader::SegmentReader;
 use crate::recovery_report::RecoveryReport;
-use crate::size_limit::SizeLimit;
+use crate::size_limit::StoreSizeLimit;
 use crate::space::SpaceAccounting;
 use crate::status::Status;
 
@@ -99,11 +99,11 @@ pub struct Segments {
     pub(crate) active: ActiveSegment,
     pub(crate) space: SpaceAccounting,
     pub(crate) blocks: u64,
-    pub(crate) size_limit: Option<SizeLimit>,
+    pub(crate) size_limit: Option<StoreSizeLimit>,
     pub(crate) compaction: Option<CompactionSource>,
     pub(crate) recovered: RecoveryReport,
     pub(crate) status: Status,
-    pub(crate) more_files: MoreFiles,
+    pub(crate) more_files: FileHandleAvailability,
     /// Whether the file system had space for compaction's copies. If not, compaction is postponed until the next write.
     pub(crate) space_to_compact: SpaceCheck,
     flush_due: bool,
@@ -115,7 +115,7 @@ pub struct Segments {
 
 /// Whether the process may open more files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MoreFiles {
+pub(crate) enum FileHandleAvailability {
     /// No attempt to open a file has failed lately.
     Allowed,
     /// Too many were open just now.
@@ -125,7 +125,7 @@ pub(crate) enum MoreFiles {
 }
 
 /// The parts from which recovery builds [`Segments`].
-pub(crate) struct SegmentsInit {
+pub(crate) struct RecoveredSegmentParts {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) index: BlockIndex,
     pub(crate) reader: Arc<SegmentReader>,
@@ -137,8 +137,8 @@ pub(crate) struct SegmentsInit {
 }
 
 impl Segments {
-    pub(crate) fn from_parts(parts: SegmentsInit) -> Self {
-        let SegmentsInit { disk, index, reader, options, active, space, blocks, recovered } = parts;
+    pub(crate) fn from_parts(parts: RecoveredSegmentParts) -> Self {
+        let RecoveredSegmentParts { disk, index, reader, options, active, space, blocks, recovered } = parts;
         Self {
             disk,
             index,
@@ -151,7 +151,7 @@ impl Segments {
             compaction: None,
             recovered,
             status: Status::default(),
-            more_files: MoreFiles::Allowed,
+            more_files: FileHandleAvailability::Allowed,
             space_to_compact: SpaceCheck::Expected,
             flush_due: false,
             tight: false,
@@ -277,12 +277,12 @@ impl Segments {
     }
 
     fn segment_bytes_max(&self) -> u64 {
-        self.options.segment_bytes_max.min(self.size_limit.map_or(u64::MAX, SizeLimit::segment_bytes))
+        self.options.segment_bytes_max.min(self.size_limit.map_or(u64::MAX, StoreSizeLimit::segment_bytes))
     }
 
     /// Sets the size limit of the segment files. An extent that was reserved earlier may be too large for the limit,
     /// and is released.
-    pub(crate) fn set_size_limit(&mut self, size_limit: Option<SizeLimit>) -> Result<(), WriteError> {
+    pub(crate) fn set_size_limit(&mut self, size_limit: Option<StoreSizeLimit>) -> Result<(), WriteError> {
         self.size_limit = size_limit;
         if size_limit.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
     }
@@ -301,7 +301,7 @@ impl Segments {
     /// Starts a new segment if the active one is too full for `bytes`, unless too many files are open.
     pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), StoreFailure> {
         // Once opening a file has failed, the rest of the group commit doesn't try again.
-        if self.more_files != MoreFiles::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
+        if self.more_files != FileHandleAvailability::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 
     /// Seals the active segment and begins the next. While too many files are open, only `more_files` changes.
@@ -317,7 +317,7 @@ impl Segments {
             }
             created => created.map_err(StoreFailure::to(|| format!("create segment {next}")))?,
         };
-        self.more_files = MoreFiles::Allowed;
+        self.more_files = FileHandleAvailability::Allowed;
         self.status.bytes_written += self.active.seal()?;
         self.space.seal(last, self.active.record_bytes(), self.active.file_bytes());
         self.active = ActiveSegment::begin(&*self.disk, next, file)?;
@@ -330,10 +330,10 @@ impl Segments {
 
     /// Opens no more files until the next write, since too many are open.
     pub(crate) fn put_off_files(&mut self) {
-        if self.more_files == MoreFiles::Allowed {
+        if self.more_files == FileHandleAvailability::Allowed {
             warn!("too_many_files_open");
         }
-        self.more_files = MoreFiles::Refused;
+        self.more_files = FileHandleAvailability::Refused;
     }
 
     /// Syncs the appended records, then updates the index.
@@ -347,29 +347,29 @@ impl Segments {
             self.reader.moved(&multihash, location.as_ref());
             self.space.release(&multihash);
         }
-        if self.flush_due && self.more_files != MoreFiles::Refused {
+        if self.flush_due && self.more_files != FileHandleAvailability::Refused {
             self.flush_index()?;
         }
         Ok(())
     }
 
     /// Makes the index durable. While too many files are open, the flush stays due.
-    pub(crate) fn flush_index(&mut self) -> Result<IndexFlush, StoreFailure> {
+    pub(crate) fn flush_index(&mut self) -> Result<IndexFlushOutcome, StoreFailure> {
         self.flush_due = true;
         let spare = self.reader.files().open_spare(self.active.number());
         if spare.is_err_and(|error| are_too_many_open(&error)) {
             self.put_off_files();
-            return Ok(IndexFlush::Later);
+            return Ok(IndexFlushOutcome::Later);
         }
         self.index.flush().map_err(StoreFailure::of_index("flush"))?;
         self.flush_due = false;
-        Ok(IndexFlush::Now)
+        Ok(IndexFlushOutcome::Now)
     }
 }
 
 /// Whether the index was flushed, or the flush was postponed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IndexFlush {
+pub(crate) enum IndexFlushOutcome {
     Now,
     /// The flush is postponed until fewer files are open.
     Later,

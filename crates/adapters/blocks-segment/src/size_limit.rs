@@ -4,9 +4,9 @@ use crate::options::InvalidOption;
 
 /// The most bytes in all segment files together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SizeLimit(u64);
+pub(crate) struct StoreSizeLimit(u64);
 
-impl SizeLimit {
+impl StoreSizeLimit {
     pub(crate) fn new(bytes: u64) -> Result<Self, InvalidOption> {
         if bytes < BYTES_MIN { Err(InvalidOption { option: "bound_bytes" }) } else { Ok(Self(bytes)) }
     }

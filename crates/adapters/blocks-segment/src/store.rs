@@ -19,13 +19,13 @@ use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
 use crate::disk::{DirectoryDisk, Disk};
-use crate::options::{InvalidOption, OpenFiles, Options};
+use crate::options::{InvalidOption, OpenFileLimits, Options};
 use crate::reader::SegmentReader;
-use crate::rebuilder::{CurrentReader, IndexRebuilder};
+use crate::rebuilder::{IndexRebuilder, SegmentReaderSlot};
 use crate::recovery::OpenError;
 use crate::recovery_report::RecoveryReport;
 use crate::segments::{Segments, VouchedWrite, Written};
-use crate::size_limit::SizeLimit;
+use crate::size_limit::StoreSizeLimit;
 use crate::status::Status;
 use crate::writer::{ReplySender, WriterRequest, WriterThread};
 
@@ -52,7 +52,7 @@ impl RefUnwindSafe for SegmentStore {}
 
 #[derive(Debug)]
 struct ReadPool {
-    reader: CurrentReader,
+    reader: SegmentReaderSlot,
     jobs: bounded::Sender<ReadJob>,
 }
 
@@ -76,7 +76,7 @@ impl SegmentStore {
     /// [`OpenError::Locked`] if the directory is open elsewhere, [`OpenError::Newer`] if newer software wrote to it,
     /// [`OpenError::Failed`] with the system's error.
     pub fn open(path: impl AsRef<Path>, options: Options) -> Result<Self, OpenError> {
-        Self::open_bounded(path, options, OpenFiles::default())
+        Self::open_bounded(path, options, OpenFileLimits::default())
     }
 
     /// As [`open`](Self::open), with the given limit on open files.
@@ -84,7 +84,7 @@ impl SegmentStore {
     /// # Errors
     ///
     /// As [`open`](Self::open).
-    pub fn open_bounded(path: impl AsRef<Path>, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
+    pub fn open_bounded(path: impl AsRef<Path>, options: Options, files: OpenFileLimits) -> Result<Self, OpenError> {
         let path = path.as_ref();
         let failed = |attempt: &str, source: io::Error| OpenError::Failed {
             attempt: format!("{attempt} {}", path.display()),
@@ -107,7 +107,7 @@ impl SegmentStore {
     ///
     /// [`OpenError::Missing`] if the directory has no segment, else as [`open`](Self::open).
     pub fn open_existing(path: impl AsRef<Path>, options: Options) -> Result<Self, OpenError> {
-        Self::open_existing_bounded(path, options, OpenFiles::default())
+        Self::open_existing_bounded(path, options, OpenFileLimits::default())
     }
 
     /// As [`open_existing`](Self::open_existing), with the given limit on open files.
@@ -118,7 +118,7 @@ impl SegmentStore {
     pub fn open_existing_bounded(
         path: impl AsRef<Path>,
         options: Options,
-        files: OpenFiles,
+        files: OpenFileLimits,
     ) -> Result<Self, OpenError> {
         let path = path.as_ref();
         let listed = has_segments(path);
@@ -142,7 +142,7 @@ impl SegmentStore {
     pub(crate) fn run(segments: Segments, rebuilder: Option<IndexRebuilder>) -> Result<Self, OpenError> {
         let can_rebuild = rebuilder.is_some();
         let reserve_bytes = segments.options.reserve_bytes;
-        let reader = CurrentReader::new(segments.reader());
+        let reader = SegmentReaderSlot::new(segments.reader());
         let recovered = segments.recovered().clone();
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
@@ -205,7 +205,7 @@ impl SegmentStore {
     /// [`InvalidOption`] if the limit is below 2 MiB.
     pub fn size_limit_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
         // A closed store has no writes to limit.
-        let _ = self.send(WriterRequest::SizeLimit(bytes.map(SizeLimit::new).transpose()?));
+        let _ = self.send(WriterRequest::SizeLimit(bytes.map(StoreSizeLimit::new).transpose()?));
         Ok(())
     }
 
@@ -465,7 +465,7 @@ fn blocks_per_job(multihashes: &[Multihash]) -> usize {
 }
 
 /// The threads `blocks-read-0` and so on, which take one job at a time.
-fn read_jobs(reader: &CurrentReader, received: &Mutex<bounded::Receiver<ReadJob>>) {
+fn read_jobs(reader: &SegmentReaderSlot, received: &Mutex<bounded::Receiver<ReadJob>>) {
     loop {
         let job = received.lock().blocking_recv();
         let Some(job) = job else { return };

@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::compaction::CompactionThreshold;
-use crate::rebuilder::{CurrentReader, IndexRebuilder};
+use crate::rebuilder::{IndexRebuilder, SegmentReaderSlot};
 use crate::segments::{Segments, VouchedWrite, Written};
-use crate::size_limit::SizeLimit;
+use crate::size_limit::StoreSizeLimit;
 use crate::status::Status;
 use crate::writer::delay::CompactionDelay;
 
@@ -30,7 +30,7 @@ pub(crate) enum WriterRequest {
     Reclaim {
         reply: ReplySender,
     },
-    SizeLimit(Option<SizeLimit>),
+    SizeLimit(Option<StoreSizeLimit>),
     Rescue {
         segment: u64,
         reply: ReplySender,
@@ -49,7 +49,7 @@ pub(crate) type ReplySender = oneshot::Sender<Result<(), WriteError>>;
 /// The thread `blocks-write`: writes all waiting requests with one sync, and compacts in between.
 pub(crate) struct WriterThread {
     segments: Segments,
-    reader: CurrentReader,
+    reader: SegmentReaderSlot,
     /// `None` if the index is in a table of the caller.
     rebuilder: Option<IndexRebuilder>,
     received: Receiver<WriterRequest>,
@@ -63,7 +63,7 @@ pub(crate) struct WriterThread {
 impl WriterThread {
     pub(crate) fn new(
         segments: Segments,
-        reader: CurrentReader,
+        reader: SegmentReaderSlot,
         rebuilder: Option<IndexRebuilder>,
         received: Receiver<WriterRequest>,
         status: Arc<Mutex<Status>>,

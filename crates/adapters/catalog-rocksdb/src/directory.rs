@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_table_rocksdb::{IfMissing, RocksTable};
+use blockraft_table_rocksdb::{MissingDatabasePolicy, RocksTable};
 use rocksdb::{ErrorKind, IteratorMode, WriteOptions};
 use thiserror::Error;
 
@@ -14,7 +14,7 @@ use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 /// Existing key-value pairs are unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum CreateError {
+pub enum CreateTableError {
     /// The directory already holds a table.
     #[error("{path} already holds a catalog table")]
     Exists {
@@ -112,20 +112,21 @@ pub enum OpenError {
 }
 
 /// Formats the database at `path` and returns its table.
-pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTable, CreateError> {
+pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTable, CreateTableError> {
     let failed = |source: rocksdb::Error| match failure_kind(&source) {
-        OpenFailureKind::Locked => CreateError::Locked { path: path.into() },
-        OpenFailureKind::Damage | OpenFailureKind::Other => CreateError::Failed { path: path.into(), source },
+        OpenFailureKind::Locked => CreateTableError::Locked { path: path.into() },
+        OpenFailureKind::Damage | OpenFailureKind::Other => CreateTableError::Failed { path: path.into(), source },
     };
-    let table = RocksTable::open(path, &options.with_open_files(OPEN_FILES_MAX), IfMissing::Made).map_err(failed)?;
+    let table = RocksTable::open(path, &options.with_open_files(OPEN_FILES_MAX), MissingDatabasePolicy::Made)
+        .map_err(failed)?;
     let database = table.database();
     if database.get_pinned(VERSION_KEY).map_err(failed)?.is_some() {
-        return Err(CreateError::Exists { path: path.into() });
+        return Err(CreateTableError::Exists { path: path.into() });
     }
     // An empty database without a version is the result of an interrupted formatting, and is completed here.
     if let Some(first) = database.iterator(IteratorMode::Start).next() {
         first.map_err(failed)?;
-        return Err(CreateError::Foreign { path: path.into() });
+        return Err(CreateTableError::Foreign { path: path.into() });
     }
     let mut options = WriteOptions::default();
     options.disable_wal(true);
@@ -145,7 +146,8 @@ pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32
         OpenFailureKind::Damage => OpenError::Damaged { path: path.into(), source },
         OpenFailureKind::Other => OpenError::Failed { path: path.into(), source },
     };
-    let table = RocksTable::open(path, &options.with_open_files(open_files_max), IfMissing::Refused).map_err(failed)?;
+    let table = RocksTable::open(path, &options.with_open_files(open_files_max), MissingDatabasePolicy::Refused)
+        .map_err(failed)?;
     let record = table.database().get(VERSION_KEY).map_err(failed)?;
     match record.as_deref().and_then(version_of) {
         Some(VERSION) => Ok(table.behind(KEY_PREFIX)),

@@ -39,7 +39,7 @@
 //!
 //! # Errors
 //!
-//! [`OpenError`] and [`CreateError`] describe problems with the directory. A failed write or flush is fatal, and
+//! [`OpenError`] and [`CreateTableError`] describe problems with the directory. A failed write or flush is fatal, and
 //! RocksDB's automatic recovery is disabled.
 //!
 //! # Limits
@@ -54,7 +54,7 @@ pub mod directory;
 pub mod options;
 pub mod table;
 
-pub use directory::{CreateError, OpenError};
+pub use directory::{CreateTableError, OpenError};
 pub use options::RocksTableOptions;
 pub use table::RocksTable;
 

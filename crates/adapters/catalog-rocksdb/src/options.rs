@@ -1,6 +1,6 @@
 //! The memory limits of a table.
 
-use blockraft_table_rocksdb::{BackgroundErrors, Options};
+use blockraft_table_rocksdb::{BackgroundErrorPolicy, Options};
 
 /// The memory limits of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl RocksTableOptions {
     /// Converts the options for the underlying table. A background error is final, as a failed sync must be.
     pub(crate) const fn with_open_files(self, open_files_max: u32) -> Options {
         let Self { memtable_bytes, cache_bytes } = self;
-        Options { memtable_bytes, cache_bytes, open_files_max, background_errors: BackgroundErrors::Final }
+        Options { memtable_bytes, cache_bytes, open_files_max, background_errors: BackgroundErrorPolicy::Final }
     }
 }
 

@@ -8,7 +8,7 @@ use blockraft_table::Table;
 use blockraft_table::table::{FlushError, ReadError, View, WriteBatch, WriteError};
 use blockraft_table_rocksdb::{BufferedTable, RocksTable as OrderedTable};
 
-use crate::directory::{self, CreateError, OpenError};
+use crate::directory::{self, CreateTableError, OpenError};
 use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 
 /// A [`Table`] in a separate RocksDB database.
@@ -26,7 +26,7 @@ impl RocksTable {
     ///
     /// # Errors
     /// The directory is not empty, or could not be written.
-    pub fn create(path: &Path, options: &RocksTableOptions) -> Result<Self, CreateError> {
+    pub fn create(path: &Path, options: &RocksTableOptions) -> Result<Self, CreateTableError> {
         directory::create(path, options).map(|table| Self::buffered(table, options))
     }
 

@@ -1,7 +1,7 @@
 //! Whether a store may change its directory.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum AccessMode {
     ReadOnly,
     ReadWrite,
 }

@@ -6,13 +6,13 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::thread;
 
-use blockraft_blocks::kubo_layout::entries::Entries;
+use blockraft_blocks::kubo_layout::entries::BlockDirectoryEntries;
 use blockraft_blocks::kubo_layout::names::SHARDING;
 use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
 
-use crate::access::Access;
-use crate::directory::Directory;
+use crate::access::AccessMode;
+use crate::directory::FlatfsDirectory;
 use crate::layout::{at, shards};
 use crate::root::sync_path;
 
@@ -29,7 +29,7 @@ impl UnflushedChanges {
         }
     }
 
-    pub(crate) fn sync(&self, directory: &Directory) -> io::Result<()> {
+    pub(crate) fn sync(&self, directory: &FlatfsDirectory) -> io::Result<()> {
         let changes = self.0.lock().replace(BTreeSet::new());
         match changes {
             Some(paths) => {
@@ -42,22 +42,22 @@ impl UnflushedChanges {
     }
 }
 
-fn sync_everything(directory: &Directory) -> io::Result<()> {
+fn sync_everything(directory: &FlatfsDirectory) -> io::Result<()> {
     let root = &directory.path;
     in_parallel(&shards(root, directory.sharding)?, |shard| unless_unreadable(sync_shard(shard, directory.access)))?;
     sync_one(&root.join(SHARDING), directory.access)?;
     // This process or an earlier one may have created the parents, unless it can't read or write them.
-    root.ancestors().skip(1).try_for_each(|parent| unless_unreadable(sync_one(parent, Access::ReadOnly)))
+    root.ancestors().skip(1).try_for_each(|parent| unless_unreadable(sync_one(parent, AccessMode::ReadOnly)))
 }
 
-fn sync_shard(shard: &Path, access: Access) -> io::Result<()> {
-    for entry in Entries::of_shard(shard).map_err(|error| at(shard, &error))? {
+fn sync_shard(shard: &Path, access: AccessMode) -> io::Result<()> {
+    for entry in BlockDirectoryEntries::of_shard(shard).map_err(|error| at(shard, &error))? {
         unless_unreadable(sync_one(entry?.path(), access))?;
     }
     sync_one(shard, access)
 }
 
-fn sync_one(path: &Path, access: Access) -> io::Result<()> {
+fn sync_one(path: &Path, access: AccessMode) -> io::Result<()> {
     match unless_unwritable(sync_path(path, access), access) {
         // Syncing its directory covers a deleted file.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
@@ -74,9 +74,9 @@ fn unless_unreadable(result: io::Result<()>) -> io::Result<()> {
 }
 
 /// File systems that can't be written, such as SquashFS, refuse to sync.
-fn unless_unwritable(result: io::Result<()>, access: Access) -> io::Result<()> {
+fn unless_unwritable(result: io::Result<()>, access: AccessMode) -> io::Result<()> {
     match result.as_ref().map_err(io::Error::kind) {
-        Err(ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput) if access == Access::ReadOnly => Ok(()),
+        Err(ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput) if access == AccessMode::ReadOnly => Ok(()),
         _ => result,
     }
 }

@@ -6,10 +6,10 @@ use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_blocks::kubo_layout::names::{LOST_AND_FOUND, SHARDING};
-use blockraft_blocks::kubo_layout::sharding::{self, BlockPaths, DEFAULT_SHARDING, Sharding};
-use blockraft_platform::{DataPath, LockFile, durable_file};
+use blockraft_blocks::kubo_layout::sharding::{self, BlockPaths, DEFAULT_SHARDING, ShardingScheme};
+use blockraft_platform::{DataPathGuard, LockFile, durable_file};
 
-use crate::access::Access;
+use crate::access::AccessMode;
 use crate::file_system::FileSystem;
 use crate::layout::{TEMPORARY, check_writable, spans_volumes};
 use crate::page_cache::PageCache;
@@ -17,14 +17,14 @@ use crate::repo_lock::RepoLock;
 use crate::root::RootDirectory;
 
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct FlatfsDirectory {
     pub(crate) path: PathBuf,
     /// Dropped before `root`, so that the next process to lock `root` finds this lock free too.
     _lock_file: Option<LockFile>,
-    _data: DataPath,
+    _data: DataPathGuard,
     pub(crate) root: RootDirectory,
-    pub(crate) sharding: Sharding,
-    pub(crate) access: Access,
+    pub(crate) sharding: ShardingScheme,
+    pub(crate) access: AccessMode,
     pub(crate) file_system: FileSystem,
     pub(crate) page_cache: PageCache,
     _repo_locks: Vec<RepoLock>,
@@ -34,7 +34,7 @@ pub(crate) struct Directory {
 
 /// The content of a block's file.
 #[derive(Debug)]
-pub(crate) struct FileContent {
+pub(crate) struct BlockFileContent {
     pub(crate) bytes: Vec<u8>,
     /// Whether the bytes may come from a cache that has kept them after a failed write.
     pub(crate) is_suspect: bool,
@@ -48,10 +48,10 @@ pub(crate) enum SyncMode {
     BeforeRename,
 }
 
-impl Directory {
-    pub(crate) fn open(path: &Path, access: Access) -> io::Result<Self> {
+impl FlatfsDirectory {
+    pub(crate) fn open(path: &Path, access: AccessMode) -> io::Result<Self> {
         let path = path::absolute(path)?;
-        if access == Access::ReadWrite {
+        if access == AccessMode::ReadWrite {
             fs::create_dir_all(&path)?;
         }
         let root = RootDirectory::lock(&path, access).map_err(not_locked)?;
@@ -59,13 +59,13 @@ impl Directory {
         let sharding = read_sharding(&path, access)?;
         // The lock file is created only now, because a directory that isn't a store must stay unchanged.
         let lock_file = lock_other_machines_out(&path, access).map_err(not_locked)?;
-        if access == Access::ReadWrite {
+        if access == AccessMode::ReadWrite {
             found(fs::remove_dir_all(path.join(TEMPORARY)))?;
         }
         let file_system = examine(&path, &root, sharding, access)?;
         Ok(Self {
             _lock_file: lock_file,
-            _data: DataPath::mark(&path)?,
+            _data: DataPathGuard::mark(&path)?,
             path,
             root,
             sharding,
@@ -83,7 +83,7 @@ impl Directory {
         found(self.root.length(&paths.file))?.map(|length| length.ok_or_else(not_a_file)).transpose()
     }
 
-    pub(crate) fn read(&self, paths: &BlockPaths) -> io::Result<Option<FileContent>> {
+    pub(crate) fn read(&self, paths: &BlockPaths) -> io::Result<Option<BlockFileContent>> {
         let Some(mut file) = found(self.root.open_to_read(&paths.file))? else { return Ok(None) };
         let metadata = file.metadata()?;
         if !metadata.is_file() {
@@ -103,7 +103,7 @@ impl Directory {
         }
         let mut bytes = vec![0; length as usize];
         file.read_exact(&mut bytes)?;
-        Ok(Some(FileContent { bytes, is_suspect }))
+        Ok(Some(BlockFileContent { bytes, is_suspect }))
     }
 
     /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
@@ -136,7 +136,7 @@ impl Directory {
 
     /// Kubo trusts its cached size without a check, and computes the size again if the file is missing.
     fn announce_change(&self) -> io::Result<()> {
-        if self.access == Access::ReadOnly {
+        if self.access == AccessMode::ReadOnly {
             return Err(io::Error::new(ErrorKind::PermissionDenied, "the store was opened read-only"));
         }
         if !self.was_changed.load(Ordering::Acquire) {
@@ -171,11 +171,11 @@ fn fill(mut file: File, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
 }
 
 /// Takes a lock that also works on NFS, unless [`RootDirectory`] has locked a file itself.
-fn lock_other_machines_out(path: &Path, access: Access) -> Result<Option<LockFile>, TryLockError> {
+fn lock_other_machines_out(path: &Path, access: AccessMode) -> Result<Option<LockFile>, TryLockError> {
     match (RootDirectory::LOCK_FILE, access) {
         (Some(_), _) => Ok(None),
-        (None, Access::ReadWrite) => LockFile::exclusive(&path.join(LOCK)),
-        (None, Access::ReadOnly) => LockFile::shared(&path.join(LOCK)),
+        (None, AccessMode::ReadWrite) => LockFile::exclusive(&path.join(LOCK)),
+        (None, AccessMode::ReadOnly) => LockFile::shared(&path.join(LOCK)),
     }
 }
 
@@ -188,16 +188,16 @@ fn not_locked(error: TryLockError) -> io::Error {
     }
 }
 
-fn lock_repositories(path: &Path, access: Access) -> io::Result<Vec<RepoLock>> {
+fn lock_repositories(path: &Path, access: AccessMode) -> io::Result<Vec<RepoLock>> {
     // The two parents differ if `path` is a symbolic link.
     let parents = path.parent().map(Path::to_owned).into_iter().chain([path.join("..")]);
     parents.filter_map(|parent| RepoLock::acquire(&parent, access).transpose()).collect()
 }
 
 /// Reads or creates `SHARDING`. An existing store needs no free space for this.
-fn read_sharding(path: &Path, access: Access) -> io::Result<Sharding> {
+fn read_sharding(path: &Path, access: AccessMode) -> io::Result<ShardingScheme> {
     if !path.join(SHARDING).try_exists()? {
-        if access == Access::ReadOnly {
+        if access == AccessMode::ReadOnly {
             let text = "the directory has no SHARDING file: use the `blocks` directory of a Kubo repository";
             return Err(io::Error::new(ErrorKind::InvalidData, text));
         }
@@ -205,16 +205,16 @@ fn read_sharding(path: &Path, access: Access) -> io::Result<Sharding> {
     }
     let text = sharding::read(path)?;
     let text = String::from_utf8_lossy(&text);
-    Sharding::parse(&text).ok_or_else(|| {
+    ShardingScheme::parse(&text).ok_or_else(|| {
         let text = format!("SHARDING contains {:?}, which is not prefix/N, suffix/N or next-to-last/N", text.trim());
         io::Error::new(ErrorKind::InvalidData, text)
     })
 }
 
 /// Refuses a store in which a write or a flush would fail, and determines how to flush it.
-fn examine(path: &Path, root: &RootDirectory, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
+fn examine(path: &Path, root: &RootDirectory, sharding: ShardingScheme, access: AccessMode) -> io::Result<FileSystem> {
     let file_system = FileSystem::of(root)?;
-    if access == Access::ReadOnly {
+    if access == AccessMode::ReadOnly {
         // `syncfs` covers one volume.
         return Ok(if spans_volumes(path, sharding)? { FileSystem::Other } else { file_system });
     }

@@ -5,23 +5,23 @@ use std::io;
 use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 use crate::changes::UnflushedChanges;
-use crate::directory::Directory;
+use crate::directory::FlatfsDirectory;
 use crate::file_system::FileSystem;
 
 #[derive(Debug)]
-pub(crate) struct Flusher {
+pub(crate) struct DirectoryFlusher {
     /// The kernel reports a failed write only once, so flushes run one at a time, and a failure is final.
     has_failed: Mutex<bool>,
     /// `None` where `syncfs` is used, which needs no record of the changed files.
     changes: Option<UnflushedChanges>,
 }
 
-impl Flusher {
+impl DirectoryFlusher {
     /// Call this before the first read or write of a block.
-    pub(crate) fn new(directory: &Directory) -> Self {
-        if directory.file_system == FileSystem::Local && directory.access == Access::ReadWrite {
+    pub(crate) fn new(directory: &FlatfsDirectory) -> Self {
+        if directory.file_system == FileSystem::Local && directory.access == AccessMode::ReadWrite {
             // `syncfs` also reports an old error that no process has collected, which would fail the first flush on a
             // repaired disk. Such an error can only concern files from before the open, and those are distrusted anyway.
             let _earlier_error = sync_volume(directory);
@@ -33,7 +33,7 @@ impl Flusher {
         Self { has_failed: Mutex::new(false), changes }
     }
 
-    pub(crate) fn flush(&self, directory: &Directory) -> io::Result<()> {
+    pub(crate) fn flush(&self, directory: &FlatfsDirectory) -> io::Result<()> {
         self.sync(|| match &self.changes {
             Some(changes) => changes.sync(directory),
             None => sync_volume(directory),
@@ -41,7 +41,7 @@ impl Flusher {
     }
 
     /// Syncs only the entries of the store's directory. A failure counts as a failed flush, since it may concern a shard.
-    pub(crate) fn flush_root(&self, directory: &Directory) -> io::Result<()> {
+    pub(crate) fn flush_root(&self, directory: &FlatfsDirectory) -> io::Result<()> {
         self.sync(|| directory.root.sync())
     }
 
@@ -64,11 +64,11 @@ impl Flusher {
 }
 
 #[cfg(target_os = "linux")]
-fn sync_volume(directory: &Directory) -> io::Result<()> {
+fn sync_volume(directory: &FlatfsDirectory) -> io::Result<()> {
     Ok(rustix::fs::syncfs(&directory.root.0)?)
 }
 
 #[cfg(not(target_os = "linux"))]
-fn sync_volume(directory: &Directory) -> io::Result<()> {
+fn sync_volume(directory: &FlatfsDirectory) -> io::Result<()> {
     UnflushedChanges::default().sync(directory)
 }

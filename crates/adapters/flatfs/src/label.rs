@@ -4,10 +4,10 @@ use std::io::{self, ErrorKind, Read};
 
 use blockraft_blocks::kubo_layout::names::OWNER;
 
-use crate::directory::{Directory, SyncMode, found};
+use crate::directory::{FlatfsDirectory, SyncMode, found};
 
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
-pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {
+pub(crate) fn read(directory: &FlatfsDirectory) -> io::Result<Option<String>> {
     let Some(file) = found(directory.root.open_to_read(OWNER))? else { return Ok(None) };
     let mut bytes = Vec::new();
     if file.metadata()?.is_file() {
@@ -18,7 +18,7 @@ pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {
 }
 
 /// Replaces the file atomically. The caller must sync the directory.
-pub(crate) fn write(directory: &Directory, label: &str) -> io::Result<()> {
+pub(crate) fn write(directory: &FlatfsDirectory, label: &str) -> io::Result<()> {
     if !is_valid(label) {
         let text = format!("a label must be one line of at most {LABEL_BYTES_MAX} bytes");
         return Err(io::Error::new(ErrorKind::InvalidInput, text));

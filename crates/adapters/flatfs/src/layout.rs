@@ -4,11 +4,11 @@ use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::kubo_layout::entries::Entries;
-use blockraft_blocks::kubo_layout::sharding::Sharding;
+use blockraft_blocks::kubo_layout::entries::BlockDirectoryEntries;
+use blockraft_blocks::kubo_layout::sharding::ShardingScheme;
 
 /// Fails if a put or a delete would fail, because such a failure stops a member. `TEMPORARY` must not exist.
-pub(crate) fn check_writable(root: &Path, sharding: Sharding) -> io::Result<()> {
+pub(crate) fn check_writable(root: &Path, sharding: ShardingScheme) -> io::Result<()> {
     check_changeable(root).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the directory writable, or open it read-only"))
     })?;
@@ -41,15 +41,15 @@ fn check_shard(root: &Path, device: u64, shard: &Path) -> io::Result<()> {
 }
 
 /// Whether a shard directory is on another volume than the store.
-pub(crate) fn spans_volumes(root: &Path, sharding: Sharding) -> io::Result<bool> {
+pub(crate) fn spans_volumes(root: &Path, sharding: ShardingScheme) -> io::Result<bool> {
     let device = device_of(&fs::metadata(root)?);
     Ok(shards(root, sharding)?.iter().any(|shard| fs::metadata(shard).is_ok_and(|found| device_of(&found) != device)))
 }
 
 /// The entries that have the name of a shard directory.
-pub(crate) fn shards(root: &Path, sharding: Sharding) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn shards(root: &Path, sharding: ShardingScheme) -> io::Result<Vec<PathBuf>> {
     let mut shards = Vec::new();
-    for entry in Entries::of_root(root)? {
+    for entry in BlockDirectoryEntries::of_root(root)? {
         let entry = entry?;
         if entry.is_shard(sharding) {
             shards.push(entry.path().to_owned());

@@ -4,9 +4,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::kubo_layout::entries::{Entries, Entry};
+use blockraft_blocks::kubo_layout::entries::{BlockDirectoryEntries, Entry};
 use blockraft_blocks::kubo_layout::names::{decode_key, encode_key};
-use blockraft_blocks::kubo_layout::sharding::Sharding;
+use blockraft_blocks::kubo_layout::sharding::ShardingScheme;
 use cid::Cid;
 use cid::multihash::Multihash;
 
@@ -14,23 +14,23 @@ use crate::directory::not_a_file;
 use crate::layout::{at, check_readable};
 
 #[derive(Debug)]
-pub(crate) struct Listing {
+pub(crate) struct BlockListing {
     root: PathBuf,
-    sharding: Sharding,
+    sharding: ShardingScheme,
     has_started: bool,
     /// The root, and then at most one shard directory.
-    open: Vec<(PathBuf, Entries)>,
+    open: Vec<(PathBuf, BlockDirectoryEntries)>,
 }
 
-impl Listing {
-    pub(crate) fn new(root: PathBuf, sharding: Sharding) -> Self {
+impl BlockListing {
+    pub(crate) fn new(root: PathBuf, sharding: ShardingScheme) -> Self {
         Self { root, sharding, has_started: false, open: Vec::new() }
     }
 
     fn advance(&mut self) -> io::Result<Option<Cid>> {
         if !self.has_started {
             self.has_started = true;
-            self.enter(self.root.clone(), Entries::of_root)?;
+            self.enter(self.root.clone(), BlockDirectoryEntries::of_root)?;
         }
         loop {
             let Some((directory, entries)) = self.open.last_mut() else { return Ok(None) };
@@ -50,7 +50,7 @@ impl Listing {
                 }
             } else {
                 // Other entries are only searched for misplaced blocks, so they needn't be readable directories.
-                let entered = self.enter(path.to_owned(), Entries::of_shard);
+                let entered = self.enter(path.to_owned(), BlockDirectoryEntries::of_shard);
                 if entry.is_shard(self.sharding) {
                     entered?;
                 }
@@ -58,7 +58,7 @@ impl Listing {
         }
     }
 
-    fn enter(&mut self, path: PathBuf, list: fn(&Path) -> io::Result<Entries>) -> io::Result<()> {
+    fn enter(&mut self, path: PathBuf, list: fn(&Path) -> io::Result<BlockDirectoryEntries>) -> io::Result<()> {
         let entries = list(&path).map_err(|error| at(&path, &error))?;
         self.open.push((path, entries));
         Ok(())
@@ -81,7 +81,7 @@ impl Listing {
     }
 }
 
-/// The raw CID of a key, if the key is exactly what [`Sharding::block_paths`] would use for it.
+/// The raw CID of a key, if the key is exactly what [`ShardingScheme::block_paths`] would use for it.
 pub(crate) fn decode(key: &str) -> Option<Cid> {
     let cid = Cid::new_v1(RAW, Multihash::from_bytes(&decode_key(key)?).ok()?);
     (encode_key(&cid) == key).then_some(cid)
@@ -98,7 +98,7 @@ fn is_present(path: &Path) -> io::Result<bool> {
     }
 }
 
-impl Iterator for Listing {
+impl Iterator for BlockListing {
     type Item = io::Result<Cid>;
 
     fn next(&mut self) -> Option<Self::Item> {

@@ -12,12 +12,12 @@ use cid::Cid;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use crate::access::Access;
-use crate::directory::{BLOCK_BYTES_MAX, Directory, SyncMode};
-use crate::flusher::Flusher;
+use crate::access::AccessMode;
+use crate::directory::{BLOCK_BYTES_MAX, FlatfsDirectory, SyncMode};
+use crate::flusher::DirectoryFlusher;
 use crate::label;
 use crate::layout::at;
-use crate::listing::{Listing, RAW};
+use crate::listing::{BlockListing, RAW};
 use crate::space::SpaceBudget;
 use crate::truncation::is_truncated;
 
@@ -33,14 +33,14 @@ use crate::truncation::is_truncated;
 /// [reserve](Self::with_reserve). Earlier blocks of that batch stay, and no partial file does.
 #[derive(Clone, Debug)]
 pub struct Flatfs {
-    shared: Arc<StoreShared>,
+    shared: Arc<SharedStoreState>,
     reserve: Option<u64>,
 }
 
 #[derive(Debug)]
-struct StoreShared {
-    directory: Directory,
-    flusher: Flusher,
+struct SharedStoreState {
+    directory: FlatfsDirectory,
+    flusher: DirectoryFlusher,
     /// One permit for each read in the blocking pool.
     reads: Arc<Semaphore>,
 }
@@ -58,7 +58,7 @@ impl Flatfs {
     /// on another volume or mount. Otherwise the error of the file system, also if the directory or one of its shard
     /// directories isn't writable.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::open_with(path.as_ref(), Access::ReadWrite)
+        Self::open_with(path.as_ref(), AccessMode::ReadWrite)
     }
 
     /// Opens an existing store, and never changes its directory. A put or delete that would change it fails with
@@ -71,21 +71,21 @@ impl Flatfs {
     /// As [`open`](Self::open), and also if the directory is empty or doesn't exist. Shard directories needn't be
     /// writable, and may be on other volumes.
     pub fn open_read_only(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::open_with(path.as_ref(), Access::ReadOnly)
+        Self::open_with(path.as_ref(), AccessMode::ReadOnly)
     }
 
-    fn open_with(path: &Path, access: Access) -> io::Result<Self> {
-        Directory::open(path, access).map(Self::new).map_err(|error| at(path, &error))
+    fn open_with(path: &Path, access: AccessMode) -> io::Result<Self> {
+        FlatfsDirectory::open(path, access).map(Self::new).map_err(|error| at(path, &error))
     }
 
-    pub(crate) fn new(directory: Directory) -> Self {
-        let flusher = Flusher::new(&directory);
+    pub(crate) fn new(directory: FlatfsDirectory) -> Self {
+        let flusher = DirectoryFlusher::new(&directory);
         let reads = Arc::new(Semaphore::new(POOLED_READS_MAX));
-        Self { shared: Arc::new(StoreShared { directory, flusher, reads }), reserve: None }
+        Self { shared: Arc::new(SharedStoreState { directory, flusher, reads }), reserve: None }
     }
 
     #[cfg(test)]
-    pub(crate) fn directory(&self) -> &Directory {
+    pub(crate) fn directory(&self) -> &FlatfsDirectory {
         &self.shared.directory
     }
 
@@ -118,7 +118,7 @@ impl Flatfs {
     /// An item is an error if a shard directory or a block's file can't be read, or if a `.data` file isn't named after a
     /// multihash or is in the wrong directory. The message names the file, and the iterator continues with the others.
     pub fn cids(&self) -> impl Iterator<Item = io::Result<Cid>> + Send + use<> {
-        Listing::new(self.shared.directory.path.clone(), self.shared.directory.sharding)
+        BlockListing::new(self.shared.directory.path.clone(), self.shared.directory.sharding)
     }
 
     /// The CID under which [`cids`](Self::cids) lists a block: version 1, the raw codec and the same multihash.
@@ -128,14 +128,18 @@ impl Flatfs {
     }
 
     /// Runs a call on a block's file, and names the file in its error.
-    fn on_file<T>(&self, cid: &Cid, call: impl FnOnce(&Directory, &BlockPaths) -> io::Result<T>) -> StoreResult<T> {
+    fn on_file<T>(
+        &self,
+        cid: &Cid,
+        call: impl FnOnce(&FlatfsDirectory, &BlockPaths) -> io::Result<T>,
+    ) -> StoreResult<T> {
         let directory = &self.shared.directory;
         let paths = directory.sharding.block_paths(cid);
         call(directory, &paths).map_err(|error| at(&directory.path.join(&paths.file), &error).into())
     }
 
     fn read(&self, cid: &Cid) -> StoreResult<Option<Bytes>> {
-        let bytes = self.on_file(cid, Directory::read)?.map(|content| Bytes::from(content.bytes));
+        let bytes = self.on_file(cid, FlatfsDirectory::read)?.map(|content| Bytes::from(content.bytes));
         Ok(bytes.filter(|bytes| !is_truncated(cid, bytes.len() as u64)))
     }
 
@@ -155,7 +159,7 @@ impl Flatfs {
             // The length alone isn't enough: a put is also how a damaged block is repaired.
             && stored.bytes == bytes
         {
-            if !stored.is_suspect || directory.access == Access::ReadOnly {
+            if !stored.is_suspect || directory.access == AccessMode::ReadOnly {
                 // A concurrent put may have written the file, and not have recorded it yet.
                 self.shared.flusher.note(paths);
                 return Ok(());
@@ -207,18 +211,18 @@ impl CidStore for Flatfs {
     }
 
     async fn has(&self, cid: &Cid) -> StoreResult<bool> {
-        Ok(self.on_file(cid, Directory::length)?.is_some_and(|length| !is_truncated(cid, length)))
+        Ok(self.on_file(cid, FlatfsDirectory::length)?.is_some_and(|length| !is_truncated(cid, length)))
     }
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
-        let delete = |directory: &Directory, paths: &BlockPaths| {
+        let delete = |directory: &FlatfsDirectory, paths: &BlockPaths| {
             directory.delete(paths).map(|()| self.shared.flusher.note(paths))
         };
         cids.iter().try_for_each(|cid| self.on_file(cid, delete))
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        let StoreShared { directory, flusher, .. } = &*self.shared;
+        let SharedStoreState { directory, flusher, .. } = &*self.shared;
         flusher.flush(directory).map_err(|error| at(&directory.path, &error).into())
     }
 
@@ -232,8 +236,8 @@ impl CidStore for Flatfs {
     }
 
     async fn set_owner(&self, label: &str) -> StoreResult<()> {
-        let StoreShared { directory, flusher, .. } = &*self.shared;
-        if directory.access == Access::ReadOnly {
+        let SharedStoreState { directory, flusher, .. } = &*self.shared;
+        if directory.access == AccessMode::ReadOnly {
             return Ok(());
         }
         let written = label::write(directory, label).and_then(|()| flusher.flush_root(directory));

@@ -5,15 +5,15 @@ use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use blockraft_log::WriteTotals;
-use blockraft_log::directory::{SyncUrgency, Watermark};
+use blockraft_log::directory::{WatermarkSyncMode, WriteCountWatermark};
 
-use crate::frame::{ChecksumSalt, Frame, GroupChange};
+use crate::frame::{ChecksumSalt, Frame, GroupLogUpdate};
 use crate::reader::EntryReader;
 use crate::segment::{Segment, SegmentName};
 
 /// The end of the log. It must not be used after an error.
 #[derive(Debug)]
-pub(crate) struct Appender {
+pub(crate) struct LogAppender {
     /// `None` until the first frame of a new log.
     tail: Option<TailSegment>,
     frames: u64,
@@ -22,17 +22,17 @@ pub(crate) struct Appender {
     /// The total length of the frames since the last large one. At most this many zeros are written ahead, because a
     /// large frame would waste them.
     small_bytes: u64,
-    watermark: Watermark,
+    watermark: WriteCountWatermark,
     tuning: AppenderOptions,
     pub(crate) totals: WriteTotals,
 }
 
-impl Appender {
+impl LogAppender {
     /// Continues after the last of `frames` intact frames, and cuts off the bytes after it.
     pub(crate) fn resume(
         reader: &EntryReader,
         frames: u64,
-        watermark: Watermark,
+        watermark: WriteCountWatermark,
         tuning: AppenderOptions,
     ) -> io::Result<Self> {
         let index = reader.index.read();
@@ -53,8 +53,8 @@ impl Appender {
     pub(crate) fn append(
         &mut self,
         reader: &EntryReader,
-        changes: &[GroupChange<'_>],
-        mut urgency: SyncUrgency,
+        changes: &[GroupLogUpdate<'_>],
+        mut urgency: WatermarkSyncMode,
     ) -> io::Result<()> {
         self.frames += 1;
         let segment_bytes = self.tuning.segment_limit(reader.index.read().live_bytes());
@@ -70,7 +70,7 @@ impl Appender {
         };
         if tail.end == 0 {
             // Only the watermark can show that the last segment is missing.
-            urgency = SyncUrgency::Now;
+            urgency = WatermarkSyncMode::Now;
         }
         let frame = Frame::encode(tail.segment.name.salt, self.frames, self.oldest, changes);
         let mut parts = frame.parts();

@@ -3,14 +3,14 @@
 use std::io::IoSlice;
 
 use blockraft_log::{Anchor, LogState};
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, GroupId, HardState, LogIndex, Position};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryMetadata, GroupId, HardState, LogIndex, Position};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// A frame that is ready to be written. It borrows the bodies.
 pub(crate) struct Frame<'a> {
-    pub(crate) table: Vec<GroupRow>,
+    pub(crate) table: Vec<FrameGroupRow>,
     /// The header and the table.
     front: Vec<u8>,
     /// The entry heads, each followed by its checksum (seal).
@@ -19,11 +19,11 @@ pub(crate) struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    pub(crate) fn encode(salt: ChecksumSalt, number: u64, oldest: u64, changes: &[GroupChange<'a>]) -> Self {
+    pub(crate) fn encode(salt: ChecksumSalt, number: u64, oldest: u64, changes: &[GroupLogUpdate<'a>]) -> Self {
         let mut table = Vec::with_capacity(changes.len());
         let mut heads = Vec::new();
         let mut bodies = Vec::new();
-        for GroupChange { group, state, entries } in changes {
+        for GroupLogUpdate { group, state, entries } in changes {
             let mut sizes = Vec::with_capacity(entries.len());
             for Entry { head, body } in entries {
                 let head_bytes = salt.seal(head, &mut heads) as u32;
@@ -32,7 +32,7 @@ impl<'a> Frame<'a> {
             }
             let anchor = (state.anchor.position, state.anchor.chain);
             let last = (state.last.position, state.last.chain);
-            table.push(GroupRow {
+            table.push(FrameGroupRow {
                 group: *group,
                 record: GroupRecord { hard_state: state.hard_state, anchor, last },
                 sizes,
@@ -64,7 +64,7 @@ impl<'a> Frame<'a> {
 }
 
 /// A group's new state, and the entries to write with it.
-pub(crate) struct GroupChange<'a> {
+pub(crate) struct GroupLogUpdate<'a> {
     pub(crate) group: GroupId,
     pub(crate) state: LogState,
     pub(crate) entries: Vec<&'a Entry>,
@@ -89,7 +89,7 @@ impl FrameHeader {
 
 /// One group's row in a frame's table.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct GroupRow {
+pub(crate) struct FrameGroupRow {
     pub(crate) group: GroupId,
     pub(crate) record: GroupRecord,
     /// The group's entries in the frame, in their order there.
@@ -130,7 +130,7 @@ impl EntrySize {
 
 /// Verifies the head and the index, but not the body.
 pub(crate) fn decode_entry(salt: ChecksumSalt, index: LogIndex, size: EntrySize, stored: &Bytes) -> Option<Entry> {
-    let head: EntryHead = salt.unseal(stored.get(..size.head_bytes as usize)?)?;
+    let head: EntryMetadata = salt.unseal(stored.get(..size.head_bytes as usize)?)?;
     (head.position.index == index).then(|| Entry { head, body: stored.slice(size.head_bytes as usize..) })
 }
 

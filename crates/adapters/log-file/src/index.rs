@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_types::{GroupId, LogIndex};
 
-use crate::frame::{EntrySize, GroupRecord, GroupRow};
+use crate::frame::{EntrySize, FrameGroupRow, GroupRecord};
 use crate::segment::Segment;
 
 /// The groups and segments of a log.
@@ -22,10 +22,10 @@ impl LogFileIndex {
     }
 
     /// Applies a frame of `segment`, whose first entry is at `offset`.
-    pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[GroupRow]) {
+    pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[FrameGroupRow]) {
         let start = offset;
         let mut dropped = Vec::new();
-        for GroupRow { group, record, sizes } in table {
+        for FrameGroupRow { group, record, sizes } in table {
             let group =
                 self.groups.entry(*group).or_insert_with(|| GroupIndex { record: *record, slots: BTreeMap::new() });
             group.record = *record;

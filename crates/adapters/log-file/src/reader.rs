@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log::directory::Volume;
+use blockraft_log::directory::LogFileSystem;
 use blockraft_log::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 use bytes::Bytes;
@@ -21,11 +21,11 @@ pub(crate) struct EntryReader {
     pub(crate) index: RwLock<LogFileIndex>,
     poisoned: AtomicBool,
     /// Holds the directory's lock until the last reader is dropped.
-    pub(crate) volume: Arc<dyn Volume>,
+    pub(crate) volume: Arc<dyn LogFileSystem>,
 }
 
 impl EntryReader {
-    pub(crate) const fn new(volume: Arc<dyn Volume>, index: LogFileIndex) -> Self {
+    pub(crate) const fn new(volume: Arc<dyn LogFileSystem>, index: LogFileIndex) -> Self {
         Self { index: RwLock::new(index), poisoned: AtomicBool::new(false), volume }
     }
 
@@ -46,7 +46,7 @@ impl EntryReader {
         bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
         let mut entries = Vec::new();
-        for EntryRun { segment, start, end, slots } in self.locate(group, first, last, bytes_max)? {
+        for AdjacentEntries { segment, start, end, slots } in self.locate(group, first, last, bytes_max)? {
             let bytes = Bytes::from(segment.read(start, end - start).map_err(|error| match segment.file.length() {
                 Ok(length) if error.kind() == io::ErrorKind::UnexpectedEof => {
                     let complete = slots.partition_point(|slot| slot.end() <= length);
@@ -70,14 +70,14 @@ impl EntryReader {
         first: LogIndex,
         last: LogIndex,
         bytes_max: u64,
-    ) -> Result<Vec<EntryRun>, ReadError> {
+    ) -> Result<Vec<AdjacentEntries>, ReadError> {
         let log = self.index.read();
         let found = log.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = found.record.anchor().position;
         if first <= anchor.index {
             return Err(ReadError::Compacted { group, first, anchor });
         }
-        let mut runs = Vec::<EntryRun>::new();
+        let mut runs = Vec::<AdjacentEntries>::new();
         let mut bytes = 0_u64;
         let mut slots = found.slots.range(first..);
         for index in (first.0..=last.min(found.record.last().position.index).0).map(LogIndex) {
@@ -92,7 +92,7 @@ impl EntryReader {
             } else {
                 let segment =
                     Arc::clone(&log.segments.get(&slot.segment).ok_or_else(|| damaged(group, index))?.segment);
-                runs.push(EntryRun { segment, start: slot.offset, end: slot.end(), slots: vec![*slot] });
+                runs.push(AdjacentEntries { segment, start: slot.offset, end: slot.end(), slots: vec![*slot] });
             }
         }
         Ok(runs)
@@ -125,14 +125,14 @@ impl LogReader for EntryReader {
 }
 
 /// Neighbouring entries, which take one read and share one buffer.
-struct EntryRun {
+struct AdjacentEntries {
     segment: Arc<Segment>,
     start: u64,
     end: u64,
     slots: Vec<EntryLocation>,
 }
 
-impl EntryRun {
+impl AdjacentEntries {
     fn can_take(&self, slot: EntryLocation) -> bool {
         slot.segment == self.segment.name.first
             && (self.end..=self.end + GAP_BYTES_MAX).contains(&slot.offset)

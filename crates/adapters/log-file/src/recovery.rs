@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_log::directory::Volume;
+use blockraft_log::directory::LogFileSystem;
 use blockraft_log::{LogState, ReadError};
 use blockraft_types::GroupId;
 
 use crate::error::OpenError;
-use crate::frame::{FrameHeader, GroupRow, HEADER_BYTES, decode_entry};
+use crate::frame::{FrameGroupRow, FrameHeader, HEADER_BYTES, decode_entry};
 use crate::index::LogFileIndex;
 use crate::reader::{EntryReader, damaged};
 use crate::segment::{Segment, SegmentName};
@@ -24,7 +24,7 @@ pub(crate) struct ReplayedLog {
 }
 
 /// Builds the index from the tables of all frames.
-pub(crate) fn replay(volume: &dyn Volume) -> Result<ReplayedLog, OpenError> {
+pub(crate) fn replay(volume: &dyn LogFileSystem) -> Result<ReplayedLog, OpenError> {
     let mut names: Vec<_> = volume.names()?.iter().filter_map(|name| SegmentName::parse(name)).collect();
     names.sort_unstable();
     let mut index = LogFileIndex::default();
@@ -109,7 +109,8 @@ impl SegmentScan<'_> {
         let header = self.read(offset, HEADER_BYTES as u64)?.and_then(|bytes| FrameHeader::decode(salt, &bytes));
         let Some(header) = header.filter(|header| header.number == number) else { return Ok(None) };
         let table_offset = offset + HEADER_BYTES as u64;
-        let table = self.read(table_offset, header.table_bytes)?.and_then(|bytes| salt.unseal::<Vec<GroupRow>>(&bytes));
+        let table =
+            self.read(table_offset, header.table_bytes)?.and_then(|bytes| salt.unseal::<Vec<FrameGroupRow>>(&bytes));
         let Some(table) = table else { return Ok(None) };
         let entries_offset = table_offset + header.table_bytes;
         let sizes = table.iter().flat_map(|row| &row.sizes);
@@ -151,7 +152,7 @@ impl SegmentScan<'_> {
 
 struct StoredFrame {
     header: FrameHeader,
-    table: Vec<GroupRow>,
+    table: Vec<FrameGroupRow>,
     entries_offset: u64,
     end: u64,
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_log::directory::{Engine, Volume, VolumeFile};
+use blockraft_log::directory::{DirectoryLogEngine, LogFileHandle, LogFileSystem};
 
 use crate::frame::ChecksumSalt;
 
@@ -10,18 +10,18 @@ use crate::frame::ChecksumSalt;
 #[derive(Debug)]
 pub(crate) struct Segment {
     pub(crate) name: SegmentName,
-    pub(crate) file: Box<dyn VolumeFile>,
+    pub(crate) file: Box<dyn LogFileHandle>,
 }
 
 impl Segment {
     /// Creates an empty segment durably, with two syncs.
-    pub(crate) fn create(volume: &dyn Volume, name: SegmentName) -> io::Result<Self> {
+    pub(crate) fn create(volume: &dyn LogFileSystem, name: SegmentName) -> io::Result<Self> {
         volume.create(&name.text(), &[])?;
         volume.sync()?;
         Self::open(volume, name)
     }
 
-    pub(crate) fn open(volume: &dyn Volume, name: SegmentName) -> io::Result<Self> {
+    pub(crate) fn open(volume: &dyn LogFileSystem, name: SegmentName) -> io::Result<Self> {
         Ok(Self { name, file: volume.open(&name.text())? })
     }
 
@@ -42,14 +42,14 @@ pub(crate) struct SegmentName {
 
 impl SegmentName {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (first, salt) = text.strip_suffix(Engine::SEGMENT_SUFFIX)?.split_once('-')?;
+        let (first, salt) = text.strip_suffix(DirectoryLogEngine::SEGMENT_SUFFIX)?.split_once('-')?;
         let number = |digits| u64::from_str_radix(digits, 16).ok();
         let name = Self { first: number(first)?, salt: ChecksumSalt(number(salt)?) };
         ((1..=FIRST_MAX).contains(&name.first) && name.text() == text).then_some(name)
     }
 
     pub(crate) fn text(self) -> String {
-        format!("{:016x}-{:016x}{}", self.first, self.salt.0, Engine::SEGMENT_SUFFIX)
+        format!("{:016x}-{:016x}{}", self.first, self.salt.0, DirectoryLogEngine::SEGMENT_SUFFIX)
     }
 }
 

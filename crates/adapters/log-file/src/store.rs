@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_log::directory::{Directory, Engine, SyncUrgency, Volume, Watermark, open_format, open_or_migrate};
+use blockraft_log::directory::{
+    Directory, DirectoryLogEngine, LogFileSystem, WatermarkSyncMode, WriteCountWatermark, open_format, open_or_migrate,
+};
 use blockraft_log::{
-    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
-    PersistError, ReadError, ResetError, WriteTotals,
+    Anchor, BatchValidator, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    LogWriteBatch, PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistReceipt};
 
-use crate::appender::{Appender, AppenderOptions};
+use crate::appender::{AppenderOptions, LogAppender};
 use crate::error::OpenError;
-use crate::frame::GroupChange;
+use crate::frame::GroupLogUpdate;
 use crate::reader::{EntryReader, damaged};
 use crate::reclaim::{entries_before, first_in_use, next_oldest};
 use crate::recovery::{ReplayedLog, load, replay};
@@ -24,7 +26,7 @@ use crate::segment::Segment;
 #[derive(Debug)]
 #[doc(alias = "WAL")]
 pub struct FileLog {
-    appender: Appender,
+    appender: LogAppender,
     groups: BTreeMap<GroupId, LogState>,
     /// Segments to delete when no read uses them, oldest first.
     obsolete: Vec<Arc<Segment>>,
@@ -51,7 +53,7 @@ impl FileLog {
     pub fn migrating_from<L: LogStore>(
         previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
     ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
-        |path| open_or_migrate(path, Engine::File, |path| Ok(Self::open(path)?), previous)
+        |path| open_or_migrate(path, DirectoryLogEngine::File, |path| Ok(Self::open(path)?), previous)
     }
 
     /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
@@ -66,28 +68,29 @@ impl FileLog {
         Self::open_with(Arc::new(directory), AppenderOptions::default())
     }
 
-    pub(crate) fn open_with(volume: Arc<dyn Volume>, tuning: AppenderOptions) -> Result<Self, OpenError> {
-        let create = || Watermark::create(&*volume, Engine::File);
-        open_format(&*volume, Engine::File, VERSION, create).map_err(OpenError::refused)??;
-        let mut watermark = Watermark::open(&*volume, Engine::File).map_err(OpenError::refused)?;
+    pub(crate) fn open_with(volume: Arc<dyn LogFileSystem>, tuning: AppenderOptions) -> Result<Self, OpenError> {
+        let create = || WriteCountWatermark::create(&*volume, DirectoryLogEngine::File);
+        open_format(&*volume, DirectoryLogEngine::File, VERSION, create).map_err(OpenError::refused)??;
+        let mut watermark =
+            WriteCountWatermark::open(&*volume, DirectoryLogEngine::File).map_err(OpenError::refused)?;
         let ReplayedLog { index, frames, obsolete } = replay(&*volume)?;
         let reader = Arc::new(EntryReader::new(volume, index));
         let groups = load(&reader).map_err(|error| match error {
             ReadError::Failed { source, .. } => OpenError::Io(std::io::Error::other(source)),
-            error => OpenError::Damaged(blockraft_log::Damage::new(error)),
+            error => OpenError::Damaged(blockraft_log::DataDamageError::new(error)),
         })?;
         watermark.confirm(frames).map_err(OpenError::refused)?;
-        let appender = Appender::resume(&reader, frames, watermark, tuning)?;
+        let appender = LogAppender::resume(&reader, frames, watermark, tuning)?;
         let mut log = Self { appender, groups, obsolete, copy_bytes: tuning.copy_bytes, reader };
         while log.delete_a_segment()? {}
         Ok(log)
     }
 
     /// Writes one frame. An error poisons the store.
-    fn write(&mut self, changes: Vec<GroupChange<'_>>) -> Result<(), Cause> {
+    fn write(&mut self, changes: Vec<GroupLogUpdate<'_>>) -> Result<(), Cause> {
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = changes.iter().any(|new| old_vote(&new.group) != Some(new.state.hard_state));
-        let urgency = if has_new_vote { SyncUrgency::Now } else { SyncUrgency::MayLag };
+        let urgency = if has_new_vote { WatermarkSyncMode::Now } else { WatermarkSyncMode::MayLag };
         self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
         self.obsolete.extend(self.reader.index.write().take_segments_before(self.appender.oldest));
@@ -98,7 +101,7 @@ impl FileLog {
     /// Stores a group's state after a compaction or reset, and frees segments. An error poisons the store.
     fn shrink(&mut self, group: GroupId, state: LogState) -> Result<(), Cause> {
         let live_bytes = self.reader.index.read().live_bytes();
-        self.write(vec![GroupChange { group, state, entries: Vec::new() }])?;
+        self.write(vec![GroupLogUpdate { group, state, entries: Vec::new() }])?;
         let dropped_bytes = live_bytes - self.reader.index.read().live_bytes();
         let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
         // The amount to copy is proportional to the new garbage, so that copying keeps up with large compactions.
@@ -112,7 +115,7 @@ impl FileLog {
                 };
                 first = first.plus(entries.len() as u64);
                 let state = self.groups.get(&group).expect("the index has the same groups").clone();
-                self.write(vec![GroupChange { group, state, entries: entries.iter().collect() }])?;
+                self.write(vec![GroupLogUpdate { group, state, entries: entries.iter().collect() }])?;
             }
         }
         let oldest = first_in_use(&self.reader.index.read(), wanted);
@@ -120,7 +123,7 @@ impl FileLog {
             return Ok(());
         }
         // The only record of an idle group may be in one of the old segments.
-        let restate = |(group, state): (&GroupId, &LogState)| GroupChange {
+        let restate = |(group, state): (&GroupId, &LogState)| GroupLogUpdate {
             group: *group,
             state: state.clone(),
             entries: vec![],
@@ -156,22 +159,22 @@ impl FileLog {
     }
 
     /// Validates `batches`, and returns the resulting change of each group.
-    fn admit<'a>(&self, batches: &'a [Batch]) -> Result<Vec<GroupChange<'a>>, PersistError> {
+    fn admit<'a>(&self, batches: &'a [LogWriteBatch]) -> Result<Vec<GroupLogUpdate<'a>>, PersistError> {
         let mut admitted = BTreeMap::new();
         for batch in batches {
             let group = batch.group();
             let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
             let (admission, entries) =
-                admitted.entry(group).or_insert_with(|| (BatchAdmission::new(state.clone()), vec![]));
+                admitted.entry(group).or_insert_with(|| (BatchValidator::new(state.clone()), vec![]));
             admission
                 .admit(batch, |index| self.anchor_at(group, state, index))
                 .map_err(|error| PersistError::Failed { source: self.fail(error) })?
                 .map_err(|source| PersistError::Misfit { group, source })?;
             entries.extend(&batch.entries);
         }
-        let change = |(group, (admission, entries))| GroupChange {
+        let change = |(group, (admission, entries))| GroupLogUpdate {
             group,
-            state: BatchAdmission::into_state(admission),
+            state: BatchValidator::into_state(admission),
             entries,
         };
         Ok(admitted.into_iter().map(change).collect())
@@ -187,7 +190,7 @@ impl LogStore for FileLog {
         if self.load(group).map_err(|_| CreateGroupError::Poisoned)?.is_some() {
             return Err(CreateGroupError::Exists { group });
         }
-        self.write(vec![GroupChange {
+        self.write(vec![GroupLogUpdate {
             group,
             state: LogState::empty(HardState::default(), anchor),
             entries: Vec::new(),
@@ -199,7 +202,7 @@ impl LogStore for FileLog {
         if self.reader.is_poisoned() { Err(LoadError::Poisoned) } else { Ok(self.groups.get(&group).cloned()) }
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         if self.reader.is_poisoned() {
             return Err(PersistError::Poisoned);
         }

@@ -11,19 +11,19 @@ use parking_lot::Mutex;
 use redb::{BackendError, StorageBackend};
 
 /// A file whose pages must read as they were last written, or first read.
-pub(crate) struct CheckedFile<F> {
+pub(crate) struct PageVerifyingFile<F> {
     file: F,
     /// By page number.
     digests: Mutex<HashMap<u64, BodyDigest>>,
 }
 
-impl<F> CheckedFile<F> {
+impl<F> PageVerifyingFile<F> {
     pub(crate) fn new(file: F) -> Self {
         Self { file, digests: Mutex::default() }
     }
 }
 
-impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
+impl<F: StorageBackend> StorageBackend for PageVerifyingFile<F> {
     fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
@@ -58,9 +58,9 @@ impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
     }
 }
 
-impl<F> fmt::Debug for CheckedFile<F> {
+impl<F> fmt::Debug for PageVerifyingFile<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CheckedFile").finish_non_exhaustive()
+        f.debug_struct("PageVerifyingFile").finish_non_exhaustive()
     }
 }
 

@@ -10,7 +10,9 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_log::directory::{self as shared, Engine, Volume, Watermark, open_format, raise_format};
+use blockraft_log::directory::{
+    self as shared, DirectoryLogEngine, LogFileSystem, WriteCountWatermark, open_format, raise_format,
+};
 use blockraft_page_cache::reconcile;
 
 use crate::error::OpenError;
@@ -27,16 +29,17 @@ impl LockedDirectory {
     pub(crate) fn open(path: &Path, create: impl FnOnce(&Path) -> Result<(), OpenError>) -> Result<Self, OpenError> {
         let files = shared::Directory::lock(path, |file| reconcile(file, ..)).map_err(OpenError::refused)?;
         let create = || {
-            Watermark::create(&files, Engine::Redb)?;
+            WriteCountWatermark::create(&files, DirectoryLogEngine::Redb)?;
             files.create(DATABASE, &[])?;
             create(&path.join(DATABASE))
         };
-        let version = open_format(&files, Engine::Redb, PIECES_VERSION, create).map_err(OpenError::refused)??;
+        let version =
+            open_format(&files, DirectoryLogEngine::Redb, PIECES_VERSION, create).map_err(OpenError::refused)??;
         Ok(Self { files, allows_pieces: (version == PIECES_VERSION).into() })
     }
 
-    pub(crate) fn watermark(&self) -> Result<Watermark, OpenError> {
-        Watermark::open(&self.files, Engine::Redb).map_err(OpenError::refused)
+    pub(crate) fn watermark(&self) -> Result<WriteCountWatermark, OpenError> {
+        WriteCountWatermark::open(&self.files, DirectoryLogEngine::Redb).map_err(OpenError::refused)
     }
 
     pub(crate) fn allows_pieces(&self) -> bool {
@@ -47,12 +50,12 @@ impl LockedDirectory {
     /// refuse the log.
     pub(crate) fn allow_pieces(&self) -> io::Result<()> {
         if !self.allows_pieces() {
-            raise_format(&self.files, Engine::Redb, PIECES_VERSION)?;
+            raise_format(&self.files, DirectoryLogEngine::Redb, PIECES_VERSION)?;
             self.allows_pieces.store(true, Ordering::Relaxed);
         }
         Ok(())
     }
 }
 
-pub(crate) const DATABASE: &str = Engine::REDB_DATABASE;
+pub(crate) const DATABASE: &str = DirectoryLogEngine::REDB_DATABASE;
 const PIECES_VERSION: u32 = 2;

@@ -9,20 +9,20 @@ use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, LogReader, LogState, ReadError
 use blockraft_types::{Entry, GroupId, LogIndex};
 use redb::{Builder, Database, ReadableDatabase, ReadableTable, StorageBackend};
 
-use crate::checked::CheckedFile;
+use crate::checked::PageVerifyingFile;
 use crate::directory::LockedDirectory;
 use crate::error::{OpenError, cause_of};
 use crate::record::GroupRecord;
-use crate::tables::{EntryJoiner, RECORD, ROWS, TableWriter};
+use crate::tables::{EntryReassembler, RECORD, ROWS, TableWriter};
 
 #[derive(Debug)]
-pub(crate) struct Engine {
+pub(crate) struct RedbLogEngine {
     database: Database,
     poisoned: AtomicBool,
     directory: LockedDirectory,
 }
 
-impl Engine {
+impl RedbLogEngine {
     pub(crate) fn create(file: &Path) -> Result<(), OpenError> {
         let database = Database::create(file).map_err(OpenError::of)?;
         let transaction = database.begin_write().map_err(OpenError::of)?;
@@ -38,7 +38,7 @@ impl Engine {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
         // This is the only call in which redb sees unverified bytes.
-        let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(CheckedFile::new(file))));
+        let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(PageVerifyingFile::new(file))));
         let database = opened.map_err(|_| OpenError::Damaged("redb panicked".into()))?.map_err(OpenError::of)?;
         Ok(Self { database, poisoned: AtomicBool::new(false), directory })
     }
@@ -67,7 +67,7 @@ impl Engine {
         let mut transactions = 0;
         let transaction = self.database.begin_read()?;
         let table = transaction.open_table(ROWS)?;
-        let mut joiner = EntryJoiner::new(&transaction);
+        let mut joiner = EntryReassembler::new(&transaction);
         let mut rows = table.iter()?;
         while let Some((key, row)) = rows.next().transpose()? {
             let group = GroupId(key.value().0);
@@ -101,7 +101,7 @@ impl Engine {
     }
 }
 
-impl LogReader for Engine {
+impl LogReader for RedbLogEngine {
     fn entries(
         &self,
         group: GroupId,
@@ -116,7 +116,7 @@ impl LogReader for Engine {
         let transaction = self.database.begin_read().map_err(|error| failed(error.into()))?;
         let rows = transaction.open_table(ROWS).map_err(|error| failed(error.into()))?;
         let row = |index| rows.get((group.0, index)).map_err(|error| failed(error.into()));
-        let mut joiner = EntryJoiner::new(&transaction);
+        let mut joiner = EntryReassembler::new(&transaction);
         let mut entry_at = |index: LogIndex| {
             let row = row(index.0)?.ok_or_else(|| damaged(group, index))?;
             joiner.entry(group, index, row.value()).map_err(failed)?.ok_or_else(|| damaged(group, index))

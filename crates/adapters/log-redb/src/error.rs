@@ -2,8 +2,8 @@
 
 use std::io;
 
-use blockraft_log::directory::OpenRefusal;
-use blockraft_log::{Cause, Damage};
+use blockraft_log::directory::OpenDirectoryError;
+use blockraft_log::{Cause, DataDamageError};
 use thiserror::Error;
 
 /// Why a log couldn't be opened.
@@ -30,20 +30,20 @@ pub enum OpenError {
         "the log is damaged: check the disk, remove this member from its cluster, and add one with a new id and an \
          empty directory"
     )]
-    Damaged(#[source] Damage),
+    Damaged(#[source] DataDamageError),
     /// A file system operation failed.
     #[error("can't read or write the log")]
     Io(#[from] io::Error),
 }
 
 impl OpenError {
-    pub(crate) fn refused(refusal: OpenRefusal) -> Self {
+    pub(crate) fn refused(refusal: OpenDirectoryError) -> Self {
         match refusal {
-            OpenRefusal::Locked => Self::Locked,
-            OpenRefusal::Foreign => Self::Foreign,
-            OpenRefusal::Newer { found } => Self::Newer { found },
-            OpenRefusal::Damaged(cause) => Self::Damaged(Damage::new(cause)),
-            OpenRefusal::Io(error) => Self::Io(error),
+            OpenDirectoryError::Locked => Self::Locked,
+            OpenDirectoryError::Foreign => Self::Foreign,
+            OpenDirectoryError::Newer { found } => Self::Newer { found },
+            OpenDirectoryError::Damaged(cause) => Self::Damaged(DataDamageError::new(cause)),
+            OpenDirectoryError::Io(error) => Self::Io(error),
         }
     }
 
@@ -53,7 +53,7 @@ impl OpenError {
         match error.into() {
             redb::Error::DatabaseAlreadyOpen => Self::Locked,
             redb::Error::Io(error) if !matches!(error.kind(), InvalidData | NotFound | UnexpectedEof) => error.into(),
-            error => Self::Damaged(Damage::new(error)),
+            error => Self::Damaged(DataDamageError::new(error)),
         }
     }
 }
@@ -61,9 +61,9 @@ impl OpenError {
 /// redb's error has no source, which would hide a full disk or damage from the member.
 pub(crate) fn cause_of(error: redb::Error) -> Cause {
     match error {
-        redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => Damage::new(error).into(),
+        redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => DataDamageError::new(error).into(),
         redb::Error::Io(error) => error.into(),
-        error @ redb::Error::Corrupted(_) => Damage::new(error).into(),
+        error @ redb::Error::Corrupted(_) => DataDamageError::new(error).into(),
         error => error.into(),
     }
 }

@@ -1,7 +1,7 @@
 //! The rows of the database: a postcard value, its digest, and for an entry its body or the end of it.
 
 use blockraft_log::{Anchor, LogState};
-use blockraft_types::{BodyDigest, Entry, EntryHead, GroupId, HardState, LogIndex};
+use blockraft_types::{BodyDigest, Entry, EntryMetadata, GroupId, HardState, LogIndex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -27,12 +27,12 @@ impl GroupRecord {
 }
 
 /// Verifies the head and the index. Also returns the part of the body that is in the row.
-pub(crate) fn decode_head(index: LogIndex, row: &[u8]) -> Option<(EntryHead, &[u8])> {
-    unseal::<EntryHead>(row).filter(|(head, _)| head.position.index == index)
+pub(crate) fn decode_head(index: LogIndex, row: &[u8]) -> Option<(EntryMetadata, &[u8])> {
+    unseal::<EntryMetadata>(row).filter(|(head, _)| head.position.index == index)
 }
 
 /// Verifies the length and the digest of the body.
-pub(crate) fn verify_body(head: EntryHead, body: Vec<u8>) -> Option<Entry> {
+pub(crate) fn verify_body(head: EntryMetadata, body: Vec<u8>) -> Option<Entry> {
     Some(Entry { head, body: body.into() }).filter(Entry::body_matches_head)
 }
 

@@ -6,10 +6,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_log::directory::{self as shared, SyncUrgency, Watermark, open_or_migrate};
+use blockraft_log::directory::{self as shared, WatermarkSyncMode, WriteCountWatermark, open_or_migrate};
 use blockraft_log::{
-    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
-    PersistError, ReadError, ResetError, WriteTotals,
+    Anchor, BatchValidator, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    LogWriteBatch, PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;
 use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
@@ -17,7 +17,7 @@ use redb::StorageBackend;
 use redb::backends::FileBackend;
 
 use crate::directory::{DATABASE, LockedDirectory};
-use crate::engine::Engine;
+use crate::engine::RedbLogEngine;
 use crate::error::{OpenError, cause_of};
 use crate::pieces::{PieceLayout, fill_pages};
 use crate::record::GroupRecord;
@@ -27,11 +27,11 @@ use crate::tables::{RECORD, TableWriter};
 #[derive(Debug)]
 #[doc(alias = "BoltStore")]
 pub struct RedbLog {
-    pub(crate) engine: Arc<Engine>,
+    pub(crate) engine: Arc<RedbLogEngine>,
     pub(crate) layout: PieceLayout,
     groups: BTreeMap<GroupId, LogState>,
     transactions: u64,
-    watermark: Watermark,
+    watermark: WriteCountWatermark,
     totals: WriteTotals,
 }
 
@@ -50,7 +50,7 @@ impl RedbLog {
     pub fn migrating_from<L: LogStore>(
         previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
     ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
-        |path| open_or_migrate(path, shared::Engine::Redb, |path| Ok(Self::open(path)?), previous)
+        |path| open_or_migrate(path, shared::DirectoryLogEngine::Redb, |path| Ok(Self::open(path)?), previous)
     }
 
     /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
@@ -75,9 +75,9 @@ impl RedbLog {
         file: impl FnOnce() -> io::Result<F>,
         cache_bytes: usize,
     ) -> Result<Self, OpenError> {
-        let directory = LockedDirectory::open(path, Engine::create)?;
+        let directory = LockedDirectory::open(path, RedbLogEngine::create)?;
         let mut watermark = directory.watermark()?;
-        let engine = Arc::new(Engine::open(directory, file().map_err(OpenError::of)?, cache_bytes)?);
+        let engine = Arc::new(RedbLogEngine::open(directory, file().map_err(OpenError::of)?, cache_bytes)?);
         let (groups, transactions) = engine.load().map_err(OpenError::of)?;
         watermark.confirm(transactions).map_err(OpenError::refused)?;
         Ok(Self { engine, layout: fill_pages, groups, transactions, watermark, totals: WriteTotals::default() })
@@ -103,7 +103,7 @@ impl RedbLog {
         self.totals.syncs += 1;
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = states.iter().any(|(group, new)| old_vote(group) != Some(new.hard_state));
-        let urgency = if has_new_vote { SyncUrgency::Now } else { SyncUrgency::MayLag };
+        let urgency = if has_new_vote { WatermarkSyncMode::Now } else { WatermarkSyncMode::MayLag };
         self.totals.syncs += self.watermark.raise(self.transactions, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(states);
         Ok(())
@@ -115,12 +115,12 @@ impl RedbLog {
     }
 
     /// Validates `batches`, and returns the resulting state of each group.
-    fn admit(&self, batches: &[Batch]) -> Result<Vec<(GroupId, LogState)>, PersistError> {
+    fn admit(&self, batches: &[LogWriteBatch]) -> Result<Vec<(GroupId, LogState)>, PersistError> {
         let mut admissions = BTreeMap::new();
         for batch in batches {
             let group = batch.group();
             let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(state.clone()));
+            let admission = admissions.entry(group).or_insert_with(|| BatchValidator::new(state.clone()));
             admission
                 .admit(batch, |index| self.engine.anchor_at(group, state, index))
                 .map_err(|error| PersistError::Failed { source: self.fail(error) })?
@@ -147,7 +147,7 @@ impl LogStore for RedbLog {
         if self.engine.is_poisoned() { Err(LoadError::Poisoned) } else { Ok(self.groups.get(&group).cloned()) }
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         if self.engine.is_poisoned() {
             return Err(PersistError::Poisoned);
         }
@@ -201,7 +201,7 @@ impl LogStore for RedbLog {
     }
 
     fn reader(&self) -> Arc<dyn LogReader> {
-        Arc::<Engine>::clone(&self.engine)
+        Arc::<RedbLogEngine>::clone(&self.engine)
     }
 
     fn totals(&self) -> WriteTotals {

@@ -76,13 +76,13 @@ impl<'a> TableWriter<'a> {
 }
 
 /// Joins entries from their rows and pieces. It opens the table of pieces for the first entry that has any.
-pub(crate) struct EntryJoiner<'a> {
+pub(crate) struct EntryReassembler<'a> {
     transaction: &'a ReadTransaction,
     pieces: Option<ReadOnlyTable<PieceKey, &'static [u8]>>,
     pieces_read: u64,
 }
 
-impl<'a> EntryJoiner<'a> {
+impl<'a> EntryReassembler<'a> {
     pub(crate) const fn new(transaction: &'a ReadTransaction) -> Self {
         Self { transaction, pieces: None, pieces_read: 0 }
     }

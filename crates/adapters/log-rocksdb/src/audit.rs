@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_log::{Cause, InvalidChange, LogState};
+use blockraft_log::{Cause, InvalidLogChange, LogState};
 use blockraft_types::{GroupId, LogIndex};
 use rocksdb::{DB, IteratorMode};
 
@@ -11,7 +11,7 @@ use crate::record::{GroupRecord, RecordDamage, decode_entry};
 
 /// Why a database isn't a valid log.
 #[derive(Debug)]
-pub(crate) enum AuditError {
+pub(crate) enum LogAuditError {
     /// An entry or a record isn't as it was written.
     Damaged { group: GroupId, index: LogIndex, what: &'static str },
     /// The database has a key that isn't part of a log.
@@ -21,7 +21,7 @@ pub(crate) enum AuditError {
 }
 
 /// The state of each group, after reading and verifying all entries and their digest chain.
-pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> {
+pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, LogAuditError> {
     let records = records(db)?;
     let mut states: BTreeMap<GroupId, LogState> = BTreeMap::new();
     for (group, record) in &records {
@@ -33,9 +33,9 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
         let (group, index) = match key::parse(&key) {
             Some(ParsedKey::Entry(group, index)) => (group, index),
             Some(ParsedKey::Group(_)) => break,
-            None => return Err(AuditError::ForeignKey),
+            None => return Err(LogAuditError::ForeignKey),
         };
-        let damaged = |what| AuditError::Damaged { group, index, what };
+        let damaged = |what| LogAuditError::Damaged { group, index, what };
         let state = states.get_mut(&group).ok_or_else(|| damaged("the entry's group has no metadata record"))?;
         let entry = decode_entry(group, index, &value).map_err(|RecordDamage(what)| damaged(what))?;
         state.append(&entry).map_err(|invalid_change| damaged(what_breaks(&invalid_change)))?;
@@ -45,34 +45,34 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
         if let Some(state) = state.filter(|state| state.last != record.last) {
             let index = state.last.position.index.min(record.last.position.index).next();
             let what = "the group's record and its last entry disagree";
-            return Err(AuditError::Damaged { group, index, what });
+            return Err(LogAuditError::Damaged { group, index, what });
         }
     }
     Ok(states)
 }
 
 /// The records of all groups, without the entries: enough to compare two views of a database.
-pub(crate) fn records(db: &DB) -> Result<BTreeMap<GroupId, GroupRecord>, AuditError> {
+pub(crate) fn records(db: &DB) -> Result<BTreeMap<GroupId, GroupRecord>, LogAuditError> {
     let mut records = BTreeMap::new();
     let first = key::group(GroupId(0));
     for item in db.iterator(IteratorMode::From(&first, rocksdb::Direction::Forward)) {
         let (key, value) = item.map_err(failed)?;
-        let Some(ParsedKey::Group(group)) = key::parse(&key) else { return Err(AuditError::ForeignKey) };
+        let Some(ParsedKey::Group(group)) = key::parse(&key) else { return Err(LogAuditError::ForeignKey) };
         let record = GroupRecord::decode(group, &value);
-        let damaged = |RecordDamage(what)| AuditError::Damaged { group, index: LogIndex::ZERO, what };
+        let damaged = |RecordDamage(what)| LogAuditError::Damaged { group, index: LogIndex::ZERO, what };
         records.insert(group, record.map_err(damaged)?);
     }
     Ok(records)
 }
 
-fn failed(error: rocksdb::Error) -> AuditError {
-    AuditError::Failed(error.into())
+fn failed(error: rocksdb::Error) -> LogAuditError {
+    LogAuditError::Failed(error.into())
 }
 
-fn what_breaks(invalid_change: &InvalidChange) -> &'static str {
+fn what_breaks(invalid_change: &InvalidLogChange) -> &'static str {
     match invalid_change {
-        InvalidChange::OutOfOrder { .. } => "the entry doesn't follow the previous one",
-        InvalidChange::BreaksChain { .. } => "the entry breaks the digest chain",
+        InvalidLogChange::OutOfOrder { .. } => "the entry doesn't follow the previous one",
+        InvalidLogChange::BreaksChain { .. } => "the entry breaks the digest chain",
         _ => "the stored entry differs from the one that was written",
     }
 }

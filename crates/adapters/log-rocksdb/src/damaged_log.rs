@@ -17,7 +17,7 @@ pub(crate) struct DamagedLog<'a> {
 
 /// Intact entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
 #[derive(Clone, Copy)]
-pub(crate) struct IntactRun {
+pub(crate) struct IntactEntryRange {
     pub(crate) anchor: Anchor,
     pub(crate) last: Anchor,
 }
@@ -39,7 +39,7 @@ impl DamagedLog<'_> {
         self,
         recorded: Option<Anchor>,
         applied: Option<Anchor>,
-    ) -> Result<Option<IntactRun>, Cause> {
+    ) -> Result<Option<IntactEntryRange>, Cause> {
         let Some(applied) = applied else { return recorded.map(|anchor| self.run_after(anchor)).transpose() };
         let beginning = match recorded {
             Some(anchor) => anchor,
@@ -53,14 +53,14 @@ impl DamagedLog<'_> {
         Ok(Some(if around.anchor == around.last { first } else { around }))
     }
 
-    fn run_after(self, anchor: Anchor) -> Result<IntactRun, Cause> {
+    fn run_after(self, anchor: Anchor) -> Result<IntactEntryRange, Cause> {
         let mut intact = LogState::empty(HardState::default(), anchor);
         while let Some(entry) = self.entry(intact.last.position.index.next())? {
             if intact.append(&entry).is_err() {
                 break;
             }
         }
-        Ok(IntactRun { anchor, last: intact.last })
+        Ok(IntactEntryRange { anchor, last: intact.last })
     }
 
     /// The earliest entry from which the digest chain leads to `end` without a gap.

@@ -11,7 +11,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{DataPath, durable_file, open_lock_file, sync_directory};
+use blockraft_platform::{DataPathGuard, durable_file, open_lock_file, sync_directory};
 use blockraft_types::GroupId;
 
 use crate::watermark;
@@ -21,7 +21,7 @@ use crate::watermark;
 pub(crate) struct LockedDirectory {
     path: PathBuf,
     lock: File,
-    _data: DataPath,
+    _data: DataPathGuard,
 }
 
 impl Drop for LockedDirectory {
@@ -34,7 +34,7 @@ impl Drop for LockedDirectory {
 
 /// The content of the version record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FormatRecord {
+pub(crate) enum FormatVersionRecord {
     /// The version written by this program.
     Ours,
     /// A later version.
@@ -56,7 +56,7 @@ impl LockedDirectory {
     /// Locks an existing directory, without waiting.
     pub(crate) fn lock(path: &Path) -> Result<Self, LockError> {
         let lock = open_lock_file(&path.join("LOCK")).map_err(LockError::Io)?;
-        let data = DataPath::mark(path).map_err(LockError::Io)?;
+        let data = DataPathGuard::mark(path).map_err(LockError::Io)?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { path: path.to_path_buf(), lock, _data: data }),
             Err(TryLockError::WouldBlock) => Err(LockError::Held),
@@ -97,20 +97,20 @@ impl LockedDirectory {
 }
 
 /// Reads the version record of the directory at `path`.
-pub(crate) fn read_format(path: &Path) -> io::Result<FormatRecord> {
+pub(crate) fn read_format(path: &Path) -> io::Result<FormatVersionRecord> {
     let bytes = match fs::read(format_path(path)) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(FormatRecord::Missing),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(FormatVersionRecord::Missing),
         Err(error) => return Err(error),
     };
-    let Some((record, checksum)) = bytes.split_last_chunk::<4>() else { return Ok(FormatRecord::Foreign) };
+    let Some((record, checksum)) = bytes.split_last_chunk::<4>() else { return Ok(FormatVersionRecord::Foreign) };
     let whole = crc32c::crc32c(record) == u32::from_le_bytes(*checksum);
     Ok(match record.strip_prefix(MAGIC).and_then(|version| version.first_chunk::<4>()) {
         Some(version) if whole => match u32::from_le_bytes(*version) {
-            VERSION => FormatRecord::Ours,
-            newer => FormatRecord::Newer(newer),
+            VERSION => FormatVersionRecord::Ours,
+            newer => FormatVersionRecord::Newer(newer),
         },
-        _ => FormatRecord::Foreign,
+        _ => FormatVersionRecord::Foreign,
     })
 }
 

@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 
 use blockraft_log::{Cause, LogState};
 use blockraft_platform::sync_directory;
-use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position};
+use blockraft_types::{GroupId, HardState, LogIndex, LostLogTail, Position};
 use thiserror::Error;
 
-use crate::audit::{AuditError, audit, records};
+use crate::audit::{LogAuditError, audit, records};
 use crate::config::RocksLogConfig;
-use crate::directory::{self, FormatRecord, LockError, LockedDirectory};
+use crate::directory::{self, FormatVersionRecord, LockError, LockedDirectory};
 use crate::engine;
 use crate::reader::SharedDatabase;
 use crate::record::GroupRecord;
-use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord};
+use crate::watermark::{self, GroupCreationStage, Watermark, WatermarkContents, WatermarkRecord};
 
 /// Why a directory couldn't be made a log.
 #[derive(Debug, Error)]
@@ -100,7 +100,7 @@ pub enum OpenError {
         /// The group.
         group: GroupId,
         /// The lost end of the log.
-        lost: LostTail,
+        lost: LostLogTail,
         /// The last position of the remaining log.
         left: Position,
         /// Why the node may not continue.
@@ -209,7 +209,7 @@ impl OpenError {
 
 /// A group of an open log: its state and its watermark.
 #[derive(Debug)]
-pub(crate) struct OpenGroup {
+pub(crate) struct OpenGroupLog {
     pub(crate) state: LogState,
     pub(crate) watermark: Watermark,
 }
@@ -218,7 +218,7 @@ pub(crate) struct OpenGroup {
 #[derive(Debug)]
 pub(crate) struct OpenedLog {
     pub(crate) shared: SharedDatabase,
-    pub(crate) members: BTreeMap<GroupId, OpenGroup>,
+    pub(crate) members: BTreeMap<GroupId, OpenGroupLog>,
 }
 
 /// Makes the directory at `path` an empty log. Durable on return; an interrupted earlier attempt is started anew.
@@ -236,7 +236,7 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
         LockError::Io(source) => io(source),
     })?;
     // A log without its version record must not be taken for an unfinished attempt.
-    if directory::read_format(path).map_err(io)? != FormatRecord::Missing
+    if directory::read_format(path).map_err(io)? != FormatVersionRecord::Missing
         || !directory.watermarks().map_err(io)?.is_empty()
     {
         return Err(formatted);
@@ -263,15 +263,15 @@ pub(crate) fn open(
 ) -> Result<OpenedLog, OpenError> {
     let io = |source| OpenError::Io { path: path.to_path_buf(), source };
     match directory::read_format(path).map_err(io)? {
-        FormatRecord::Ours => {}
-        FormatRecord::Missing => return Err(OpenError::Missing { path: path.to_path_buf() }),
-        FormatRecord::Foreign
+        FormatVersionRecord::Ours => {}
+        FormatVersionRecord::Missing => return Err(OpenError::Missing { path: path.to_path_buf() }),
+        FormatVersionRecord::Foreign
             if !directory::has_foreign_log(path).map_err(io)? && path.join("db").try_exists().map_err(io)? =>
         {
             return Err(OpenError::VersionRecordDamaged { path: path.to_path_buf() });
         }
-        FormatRecord::Foreign => return Err(OpenError::NotALog { path: path.to_path_buf() }),
-        FormatRecord::Newer(found) => return Err(newer(path, found)),
+        FormatVersionRecord::Foreign => return Err(OpenError::NotALog { path: path.to_path_buf() }),
+        FormatVersionRecord::Newer(found) => return Err(newer(path, found)),
     }
     let directory = LockedDirectory::lock(path).map_err(|error| match error {
         LockError::Held => OpenError::Locked { path: path.to_path_buf() },
@@ -302,7 +302,7 @@ pub(crate) fn open(
     for (group, state) in states {
         let seen = seen(&state);
         let watermark = Watermark::open(directory.path(), group, seen).map_err(io)?;
-        members.insert(group, OpenGroup { state, watermark });
+        members.insert(group, OpenGroupLog { state, watermark });
     }
     Ok(OpenedLog { shared: SharedDatabase::new(db, directory), members })
 }
@@ -335,7 +335,7 @@ fn check_watermarks(
     for (&group, mark) in marks {
         match states.get_mut(&group) {
             Some(state) => check_watermark(group, state, mark)?,
-            None if mark.stage == CreationStage::Creating => {}
+            None if mark.stage == GroupCreationStage::Creating => {}
             None => return Err(OpenError::LostGroup { group, acknowledged: mark.position }),
         }
     }
@@ -377,20 +377,20 @@ fn check_watermark(group: GroupId, state: &mut LogState, mark: &WatermarkRecord)
 /// The watermark record for the current state of a group.
 pub(crate) fn seen(state: &LogState) -> WatermarkRecord {
     let LogState { hard_state, lost_tail, last, .. } = *state;
-    WatermarkRecord { stage: CreationStage::Live, hard_state, position: last.position, lost_tail }
+    WatermarkRecord { stage: GroupCreationStage::Live, hard_state, position: last.position, lost_tail }
 }
 
 fn record_of((group, state): (&GroupId, &LogState)) -> (GroupId, GroupRecord) {
     (*group, GroupRecord { hard_state: state.hard_state, anchor: state.anchor, last: state.last })
 }
 
-fn audit_error(path: &Path, error: AuditError) -> OpenError {
+fn audit_error(path: &Path, error: LogAuditError) -> OpenError {
     match error {
-        AuditError::Damaged { group, index, what } => OpenError::Damaged { group, index, what },
-        AuditError::ForeignKey => {
+        LogAuditError::Damaged { group, index, what } => OpenError::Damaged { group, index, what },
+        LogAuditError::ForeignKey => {
             OpenError::ForeignDatabase { path: path.to_path_buf(), what: "the database has an unknown key" }
         }
-        AuditError::Failed(source) => OpenError::Database { path: path.to_path_buf(), source },
+        LogAuditError::Failed(source) => OpenError::Database { path: path.to_path_buf(), source },
     }
 }
 

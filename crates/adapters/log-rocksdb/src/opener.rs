@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use blockraft_log::{Cause, Damage};
+use blockraft_log::{Cause, DataDamageError};
 
 use crate::config::RocksLogConfig;
 use crate::engine;
@@ -42,13 +42,13 @@ fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
             | OpenError::LostGroup { .. }
             | OpenError::ForeignAcknowledged { .. }
             | OpenError::ForeignVote { .. }),
-        ) => Err(Damage::new(error).into()),
+        ) => Err(DataDamageError::new(error).into()),
         opened => Ok(opened?),
     }
 }
 
 fn damaged(source: OpenError) -> Cause {
-    Damage::new(DamagedLogError { source }).into()
+    DataDamageError::new(DamagedLogError { source }).into()
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -5,8 +5,8 @@
 
 use blockraft_log::Anchor;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, LogIndex, Membership, NodeId, Position,
-    Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, LogIndex, Membership, NodeId,
+    Position, Term,
 };
 use bytes::Bytes;
 
@@ -86,7 +86,7 @@ pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Res
         }
         _ => return Err(RecordDamage("unknown kind of entry")),
     };
-    let head = EntryHead { position, kind, body_bytes, body_digest, chain };
+    let head = EntryMetadata { position, kind, body_bytes, body_digest, chain };
     let entry = Entry { head, body: Bytes::copy_from_slice(rest) };
     if entry.body_matches_head() { Ok(entry) } else { Err(RecordDamage("the body doesn't match the entry header")) }
 }

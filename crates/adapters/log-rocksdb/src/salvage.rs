@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_log::{Anchor, Batch, Cause, LogStore};
-use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistNumber, PersistTicket, Term};
+use blockraft_log::{Anchor, Cause, LogStore, LogWriteBatch};
+use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistBatchNumber, PersistTicket, Term};
 use thiserror::Error;
 
-use crate::audit::{AuditError, records};
+use crate::audit::{LogAuditError, records};
 use crate::config::OPEN_FILES_MAX;
-use crate::damaged_log::{DamagedLog, IntactRun, unless_damaged};
-use crate::directory::{self, FormatRecord, LockError, LockedDirectory};
+use crate::damaged_log::{DamagedLog, IntactEntryRange, unless_damaged};
+use crate::directory::{self, FormatVersionRecord, LockError, LockedDirectory};
 use crate::engine;
 use crate::record::GroupRecord;
 use crate::store::RocksLog;
-use crate::watermark::{self, CreationStage, WatermarkContents, WatermarkRecord};
+use crate::watermark::{self, GroupCreationStage, WatermarkContents, WatermarkRecord};
 
 /// Why a damaged log wasn't salvaged; the log is unchanged.
 #[derive(Debug, Error)]
@@ -94,7 +94,7 @@ impl RocksLog {
 fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Result<(), SalvageError> {
     let unreadable = |source: Cause| SalvageError::Unreadable { path: damaged.to_path_buf(), source };
     let unwritable = |source: Cause| SalvageError::Unwritable { path: to.to_path_buf(), source };
-    if let FormatRecord::Newer(_) = directory::read_format(damaged).map_err(|error| unreadable(error.into()))? {
+    if let FormatVersionRecord::Newer(_) = directory::read_format(damaged).map_err(|error| unreadable(error.into()))? {
         return Err(SalvageError::Newer { path: damaged.to_path_buf() });
     }
     let directory = LockedDirectory::lock(damaged).map_err(|error| match error {
@@ -107,9 +107,9 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     let mut groups: BTreeSet<GroupId> = marked.into_iter().chain(applied.keys().copied()).collect();
     match db.as_ref().map(records) {
         Some(Ok(records)) => groups.extend(records.into_keys()),
-        Some(Err(AuditError::ForeignKey)) => return Err(no_beginning("the database has an unknown key")),
+        Some(Err(LogAuditError::ForeignKey)) => return Err(no_beginning("the database has an unknown key")),
         // A scan also fails at a damaged record that was replaced long ago, so each record is looked up by itself.
-        Some(Err(AuditError::Damaged { .. } | AuditError::Failed(_))) | None => {
+        Some(Err(LogAuditError::Damaged { .. } | LogAuditError::Failed(_))) | None => {
             if groups.is_empty() {
                 return Err(no_beginning("no group record or watermark was found"));
             }
@@ -127,7 +127,7 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
         };
         let old = DamagedLog { db: db.as_ref(), group };
         let record = old.record().map_err(unreadable)?;
-        if record.is_none() && mark.is_some_and(|mark| mark.stage == CreationStage::Creating) {
+        if record.is_none() && mark.is_some_and(|mark| mark.stage == GroupCreationStage::Creating) {
             continue;
         }
         let run = old.best_run(record.map(|record| record.anchor), applied.get(&group).copied()).map_err(unreadable)?;
@@ -135,14 +135,14 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
         log.create_group(group, run.anchor).map_err(|error| unwritable(error.into()))?;
         let applied_term = applied.get(&group).map_or(Term(0), |anchor| anchor.position.term);
         copy(old, run, applied_term, record, mark, &mut log).map_err(|error| match error {
-            CopyFailure::Read(source) => unreadable(source),
-            CopyFailure::Write(source) => unwritable(source),
+            SalvageCopyFailure::Read(source) => unreadable(source),
+            SalvageCopyFailure::Write(source) => unwritable(source),
         })?;
     }
     Ok(())
 }
 
-enum CopyFailure {
+enum SalvageCopyFailure {
     Read(Cause),
     Write(Cause),
 }
@@ -150,12 +150,12 @@ enum CopyFailure {
 /// Copies the entries of `run`, and records the loss.
 fn copy(
     old: DamagedLog<'_>,
-    run: IntactRun,
+    run: IntactEntryRange,
     applied_term: Term,
     record: Option<GroupRecord>,
     mark: Option<WatermarkRecord>,
     log: &mut RocksLog,
-) -> Result<(), CopyFailure> {
+) -> Result<(), SalvageCopyFailure> {
     let group = old.group;
     let last = run.last.position;
     // A reset to the applied position would make the log forget a loss of an earlier term.
@@ -164,15 +164,15 @@ fn copy(
     let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));
     let mut batches = SalvageBatches { group, number: 0, hard_state: Some(hard_state), entries: Vec::new(), bytes: 0 };
     for before in run.anchor.position.index.0..last.index.0 {
-        let entry = old.entry(LogIndex(before).next()).map_err(CopyFailure::Read)?;
-        let entry = entry.ok_or_else(|| CopyFailure::Read("an entry changed between two reads".into()))?;
+        let entry = old.entry(LogIndex(before).next()).map_err(SalvageCopyFailure::Read)?;
+        let entry = entry.ok_or_else(|| SalvageCopyFailure::Read("an entry changed between two reads".into()))?;
         let bytes = size_of::<Entry>() + entry.body.len();
         batches.add(entry, bytes, log)?;
     }
     batches.write(log)?;
     let marked = mark.map(|mark| mark.position.index.max(mark.lost_tail.map_or(LogIndex::ZERO, |lost| lost.index)));
     let ends = record.map(|record| record.last.position.index).into_iter().chain(marked);
-    log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(CopyFailure::Write)
+    log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(SalvageCopyFailure::Write)
 }
 
 /// The next batch to write.
@@ -185,20 +185,20 @@ struct SalvageBatches {
 }
 
 impl SalvageBatches {
-    fn add(&mut self, entry: Entry, bytes: usize, log: &mut RocksLog) -> Result<(), CopyFailure> {
+    fn add(&mut self, entry: Entry, bytes: usize, log: &mut RocksLog) -> Result<(), SalvageCopyFailure> {
         self.entries.push(entry);
         self.bytes += bytes;
         if self.bytes >= BATCH_BYTES { self.write(log) } else { Ok(()) }
     }
 
-    fn write(&mut self, log: &mut RocksLog) -> Result<(), CopyFailure> {
+    fn write(&mut self, log: &mut RocksLog) -> Result<(), SalvageCopyFailure> {
         self.number += 1;
         self.bytes = 0;
-        let ticket = PersistTicket::new(self.group, PersistNumber(self.number));
+        let ticket = PersistTicket::new(self.group, PersistBatchNumber(self.number));
         let hard_state = self.hard_state.take();
         let entries = core::mem::take(&mut self.entries);
-        let batch = Batch { hard_state, entries, ..Batch::new(ticket) };
-        log.persist(vec![batch]).map(drop).map_err(|error| CopyFailure::Write(error.into()))
+        let batch = LogWriteBatch { hard_state, entries, ..LogWriteBatch::new(ticket) };
+        log.persist(vec![batch]).map(drop).map_err(|error| SalvageCopyFailure::Write(error.into()))
     }
 }
 

@@ -8,30 +8,30 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use blockraft_log::{
-    Anchor, Batch, BatchAdmission, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
-    PersistError, ReadError, ResetError, WriteTotals,
+    Anchor, BatchValidator, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    LogWriteBatch, PersistError, ReadError, ResetError, WriteTotals,
 };
-use blockraft_types::{GroupId, HardState, LogIndex, PersistNumber, PersistReceipt, PersistTicket, Position};
+use blockraft_types::{GroupId, HardState, LogIndex, PersistBatchNumber, PersistReceipt, PersistTicket, Position};
 use rocksdb::{WriteBatch, WriteOptions};
 use thiserror::Error;
 
 use crate::config::{OPEN_FILES_MAX, RocksLogConfig};
 use crate::engine;
 use crate::key;
-use crate::open::{self, FormatError, OpenError, OpenGroup};
+use crate::open::{self, FormatError, OpenError, OpenGroupLog};
 use crate::reader::SharedDatabase;
 use crate::record::{GroupRecord, encode_entry};
-use crate::table_eviction::TableEviction;
+use crate::table_eviction::TableFileCacheEviction;
 use crate::watermark::{MARK_BYTES, Watermark, WatermarkRecord, WriteDurability};
 
 /// A [`LogStore`] in its own directory.
 ///
 /// The log is closed when the store and all its readers are dropped; another process can then open the directory.
 pub struct RocksLog {
-    members: BTreeMap<GroupId, OpenGroup>,
+    members: BTreeMap<GroupId, OpenGroupLog>,
     totals: WriteTotals,
     synced: WriteOptions,
-    eviction: TableEviction,
+    eviction: TableFileCacheEviction,
     pub(crate) shared: SharedDatabase,
 }
 
@@ -112,7 +112,7 @@ impl RocksLog {
             members: opened.members,
             totals: WriteTotals::default(),
             synced: engine::synced(),
-            eviction: TableEviction::new(config.memtable_bytes, &opened.shared.db),
+            eviction: TableFileCacheEviction::new(config.memtable_bytes, &opened.shared.db),
             shared: opened.shared,
         })
     }
@@ -128,8 +128,8 @@ impl RocksLog {
     pub fn abandon(&mut self, group: GroupId, beginning: Anchor) -> Result<(), Cause> {
         let LogState { hard_state, last, .. } = self.load(group)?.ok_or(ResetError::UnknownGroup { group })?;
         let entering = |term| {
-            let ticket = PersistTicket::new(group, PersistNumber(1));
-            vec![Batch { hard_state: Some(HardState { term, voted_for: None }), ..Batch::new(ticket) }]
+            let ticket = PersistTicket::new(group, PersistBatchNumber(1));
+            vec![LogWriteBatch { hard_state: Some(HardState { term, voted_for: None }), ..LogWriteBatch::new(ticket) }]
         };
         // The hard state's term may lag, because a snapshot becomes durable before its term does.
         let term = hard_state.term.max(last.position.term);
@@ -162,12 +162,12 @@ impl RocksLog {
     }
 
     /// Checks all batches and computes the next state of each group, before any write.
-    fn admit(&self, batches: &[Batch]) -> Result<BTreeMap<GroupId, BatchAdmission>, PersistError> {
-        let mut admissions = BTreeMap::<GroupId, BatchAdmission>::new();
+    fn admit(&self, batches: &[LogWriteBatch]) -> Result<BTreeMap<GroupId, BatchValidator>, PersistError> {
+        let mut admissions = BTreeMap::<GroupId, BatchValidator>::new();
         for batch in batches {
             let group = batch.group();
             let member = self.members.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(member.state.clone()));
+            let admission = admissions.entry(group).or_insert_with(|| BatchValidator::new(member.state.clone()));
             let verdict = admission.admit(batch, |index| self.stored(group, &member.state, index));
             let verdict = self.fatal(verdict.map_err(Cause::from)).map_err(|source| PersistError::Failed { source })?;
             verdict.map_err(|source| PersistError::Misfit { group, source })?;
@@ -182,8 +182,8 @@ impl RocksLog {
     /// Writes the batches, and then the new state of the groups to the watermarks.
     fn write(
         &mut self,
-        batches: Vec<Batch>,
-        admissions: BTreeMap<GroupId, BatchAdmission>,
+        batches: Vec<LogWriteBatch>,
+        admissions: BTreeMap<GroupId, BatchValidator>,
     ) -> Result<Vec<PersistTicket>, Cause> {
         self.lower_marks(&admissions)?;
         let mut writes = WriteBatch::default();
@@ -213,7 +213,7 @@ impl RocksLog {
 
     /// Lowers the watermarks before a truncation. The log must not be truncated while a watermark still covers the
     /// dropped entries.
-    fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchAdmission>) -> io::Result<()> {
+    fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchValidator>) -> io::Result<()> {
         for (&group, admission) in admissions {
             let member = self.members.get_mut(&group).expect("only existing groups are admitted");
             let mark = member.watermark.mark();
@@ -280,7 +280,7 @@ impl RocksLog {
         watermark.put_synced(group, open::seen(&state))?;
         self.count_mark(WriteDurability::Synced);
         self.count_mark(WriteDurability::Synced);
-        self.members.insert(group, OpenGroup { state, watermark });
+        self.members.insert(group, OpenGroupLog { state, watermark });
         Ok(())
     }
 
@@ -330,7 +330,7 @@ impl LogStore for RocksLog {
         Ok(self.members.get(&group).map(|member| member.state.clone()))
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         self.alive(PersistError::Poisoned)?;
         if batches.is_empty() {
             return Ok(Vec::new());

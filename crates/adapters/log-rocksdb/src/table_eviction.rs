@@ -10,7 +10,7 @@ use rocksdb::DB;
 
 /// Tracks the writes to a database, and evicts each new table file once.
 #[derive(Debug)]
-pub(crate) struct TableEviction {
+pub(crate) struct TableFileCacheEviction {
     /// The number of bytes written between two searches for new files.
     interval_bytes: u64,
     written_bytes: u64,
@@ -18,7 +18,7 @@ pub(crate) struct TableEviction {
     known: Vec<String>,
 }
 
-impl TableEviction {
+impl TableFileCacheEviction {
     /// Creates the tracker for a database that writes one table file per `memtable_bytes`. Existing files stay cached,
     /// since evicting them all would hold up a write.
     pub(crate) fn new(memtable_bytes: usize, db: &DB) -> Self {
@@ -59,13 +59,13 @@ fn evict(_path: &Path) {}
 
 #[cfg(test)]
 mod tests {
-    use super::{DB, TableEviction};
+    use super::{DB, TableFileCacheEviction};
 
     #[test]
     fn each_table_file_is_found_once() {
         let dir = tempfile::tempdir().unwrap();
         let db = DB::open_default(dir.path()).unwrap();
-        let mut eviction = TableEviction::new(1_000, &db);
+        let mut eviction = TableFileCacheEviction::new(1_000, &db);
         for key in ["a", "b"] {
             db.put(key, "value").unwrap();
             db.flush().unwrap();

@@ -17,24 +17,24 @@ use std::path::{Path, PathBuf};
 
 use blockraft_page_cache::reconcile;
 use blockraft_platform::FileExt;
-use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position, Term};
+use blockraft_types::{GroupId, HardState, LogIndex, LostLogTail, Position, Term};
 
 use crate::record::{RecordDamage, put_hard_state, take, take_hard_state, take_u64};
 
 /// The acknowledged state of a group, as recorded in the watermark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WatermarkRecord {
-    pub(crate) stage: CreationStage,
+    pub(crate) stage: GroupCreationStage,
     pub(crate) hard_state: HardState,
     /// All entries up to here were durable. The position may lag.
     pub(crate) position: Position,
     /// The lost end of the log, if any.
-    pub(crate) lost_tail: Option<LostTail>,
+    pub(crate) lost_tail: Option<LostLogTail>,
 }
 
 /// How far the creation of a group has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CreationStage {
+pub(crate) enum GroupCreationStage {
     /// The group may or may not be in the database, and no entry or vote was acknowledged.
     Creating,
     /// The group is in the database.
@@ -77,7 +77,7 @@ enum WatermarkSlot {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SlotContent {
+enum WatermarkSlotContent {
     Mark(u64, WatermarkRecord),
     Newer(u32),
     Damaged,
@@ -110,7 +110,7 @@ impl Watermark {
         let file = options.open(&unfinished)?;
         file.set_len(2 * SLOT_BYTES)?;
         let mark = WatermarkRecord {
-            stage: CreationStage::Creating,
+            stage: GroupCreationStage::Creating,
             hard_state: HardState::default(),
             position: Position::ZERO,
             lost_tail: None,
@@ -128,13 +128,12 @@ impl Watermark {
         reconcile(&file, ..)?;
         let slots = read_slots(&file, group)?;
         let [first, second] = slots.map(|content| match content {
-            SlotContent::Mark(sequence, _) => sequence,
-            SlotContent::Newer(_) | SlotContent::Damaged => 0,
+            WatermarkSlotContent::Mark(sequence, _) => sequence,
+            WatermarkSlotContent::Newer(_) | WatermarkSlotContent::Damaged => 0,
         });
         let spare = if first < second { WatermarkSlot::First } else { WatermarkSlot::Second };
         let mut watermark = Self { file, mark, sequence: first.max(second), spare, unsynced_raises: 0 };
-        let is_level =
-            matches!(slots, [SlotContent::Mark(_, one), SlotContent::Mark(_, other)] if one == mark && other == mark);
+        let is_level = matches!(slots, [WatermarkSlotContent::Mark(_, one), WatermarkSlotContent::Mark(_, other)] if one == mark && other == mark);
         if !is_level {
             // Written twice: the first write syncs the spare slot, and the second replaces the slot that was current
             // until now.
@@ -190,28 +189,29 @@ impl WatermarkSlot {
     }
 }
 
-fn read_slots(file: &File, group: GroupId) -> io::Result<[SlotContent; 2]> {
+fn read_slots(file: &File, group: GroupId) -> io::Result<[WatermarkSlotContent; 2]> {
     let read = |slot: WatermarkSlot| {
         let mut bytes = [0; MARK_BYTES + LOSS_BYTES];
         match file.read_exact_at(&mut bytes, slot.offset()) {
-            Ok(()) => Ok(parse(group, &bytes).unwrap_or(SlotContent::Damaged)),
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(SlotContent::Damaged),
+            Ok(()) => Ok(parse(group, &bytes).unwrap_or(WatermarkSlotContent::Damaged)),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(WatermarkSlotContent::Damaged),
             Err(error) => Err(error),
         }
     };
     Ok([read(WatermarkSlot::First)?, read(WatermarkSlot::Second)?])
 }
 
-fn interpret_slots(slots: [SlotContent; 2]) -> WatermarkContents {
+fn interpret_slots(slots: [WatermarkSlotContent; 2]) -> WatermarkContents {
     match slots {
-        [SlotContent::Newer(version), _] | [_, SlotContent::Newer(version)] => WatermarkContents::Newer(version),
-        [SlotContent::Mark(one, first), SlotContent::Mark(two, second)] => {
+        [WatermarkSlotContent::Newer(version), _] | [_, WatermarkSlotContent::Newer(version)] => {
+            WatermarkContents::Newer(version)
+        }
+        [WatermarkSlotContent::Mark(one, first), WatermarkSlotContent::Mark(two, second)] => {
             WatermarkContents::Mark(if one < two { second } else { first })
         }
-        [SlotContent::Mark(_, mark), SlotContent::Damaged] | [SlotContent::Damaged, SlotContent::Mark(_, mark)] => {
-            WatermarkContents::Mark(mark)
-        }
-        [SlotContent::Damaged, SlotContent::Damaged] => WatermarkContents::Damaged,
+        [WatermarkSlotContent::Mark(_, mark), WatermarkSlotContent::Damaged]
+        | [WatermarkSlotContent::Damaged, WatermarkSlotContent::Mark(_, mark)] => WatermarkContents::Mark(mark),
+        [WatermarkSlotContent::Damaged, WatermarkSlotContent::Damaged] => WatermarkContents::Damaged,
     }
 }
 
@@ -223,15 +223,15 @@ fn encode(group: GroupId, sequence: u64, mark: WatermarkRecord) -> Vec<u8> {
     bytes.extend_from_slice(&group.0.to_le_bytes());
     bytes.extend_from_slice(&sequence.to_le_bytes());
     bytes.push(match mark.stage {
-        CreationStage::Creating => 0,
-        CreationStage::Live => 1,
+        GroupCreationStage::Creating => 0,
+        GroupCreationStage::Live => 1,
     });
     put_hard_state(&mut bytes, mark.hard_state);
     bytes.extend_from_slice(&mark.position.term.0.to_le_bytes());
     bytes.extend_from_slice(&mark.position.index.0.to_le_bytes());
     let checksum = crc32c::crc32c(&bytes);
     bytes.extend_from_slice(&checksum.to_le_bytes());
-    if let Some(LostTail { term, index }) = mark.lost_tail {
+    if let Some(LostLogTail { term, index }) = mark.lost_tail {
         bytes.extend_from_slice(&term.0.to_le_bytes());
         bytes.extend_from_slice(&index.0.to_le_bytes());
         let checksum = crc32c::crc32c(&bytes);
@@ -246,22 +246,22 @@ fn checked(bytes: &[u8]) -> Result<&[u8], RecordDamage> {
     if crc32c::crc32c(marked) == u32::from_le_bytes(*checksum) { Ok(marked) } else { Err(WRONG) }
 }
 
-fn parse(group: GroupId, bytes: &[u8]) -> Result<SlotContent, RecordDamage> {
+fn parse(group: GroupId, bytes: &[u8]) -> Result<WatermarkSlotContent, RecordDamage> {
     let mut rest = checked(bytes.get(..MARK_BYTES).ok_or(WRONG)?)?;
     if take::<8>(&mut rest)? != *MAGIC {
         return Err(WRONG);
     }
     let version = u32::from_le_bytes(take(&mut rest)?);
     if version > VERSION {
-        return Ok(SlotContent::Newer(version));
+        return Ok(WatermarkSlotContent::Newer(version));
     }
     if u32::from_le_bytes(take(&mut rest)?) != group.0 {
         return Err(WRONG);
     }
     let sequence = take_u64(&mut rest)?;
     let stage = match take(&mut rest)? {
-        [0] => CreationStage::Creating,
-        [1] => CreationStage::Live,
+        [0] => GroupCreationStage::Creating,
+        [1] => GroupCreationStage::Live,
         _ => return Err(WRONG),
     };
     let hard_state = take_hard_state(&mut rest)?;
@@ -269,11 +269,11 @@ fn parse(group: GroupId, bytes: &[u8]) -> Result<SlotContent, RecordDamage> {
     let lost_tail = match version {
         VERSION => {
             let mut loss = checked(bytes)?.get(MARK_BYTES..).ok_or(WRONG)?;
-            Some(LostTail { term: Term(take_u64(&mut loss)?), index: LogIndex(take_u64(&mut loss)?) })
+            Some(LostLogTail { term: Term(take_u64(&mut loss)?), index: LogIndex(take_u64(&mut loss)?) })
         }
         _ => None,
     };
-    Ok(SlotContent::Mark(sequence, WatermarkRecord { stage, hard_state, position, lost_tail }))
+    Ok(WatermarkSlotContent::Mark(sequence, WatermarkRecord { stage, hard_state, position, lost_tail }))
 }
 
 const NAME: &str = "watermark-";

@@ -35,7 +35,7 @@ impl AgeHeader {
     /// Checks the header at the start of the object `name`.
     pub(crate) fn parse(key: &EncryptionKey, name: &str, start: &[u8]) -> Result<Self, HeaderError> {
         let bytes = start.get(..length_needed(start)).ok_or(HeaderError::Invalid)?;
-        let reader = LabelReader { identity: key.identity(), label: RefCell::default() };
+        let reader = HeaderLabelReader { identity: key.identity(), label: RefCell::default() };
         match Decryptor::new_buffered(bytes).and_then(|it| it.decrypt([&reader as &dyn Identity].into_iter())) {
             Ok(_) => {}
             Err(DecryptError::NoMatchingKeys) => return Err(HeaderError::OtherKey),
@@ -75,12 +75,12 @@ impl Recipient for HeaderLabel {
 }
 
 /// Copies the label, because a decryptor shows stanzas only to identities.
-struct LabelReader<'a> {
+struct HeaderLabelReader<'a> {
     identity: &'a dyn Identity,
     label: RefCell<Vec<u8>>,
 }
 
-impl Identity for LabelReader<'_> {
+impl Identity for HeaderLabelReader<'_> {
     fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
         self.identity.unwrap_stanza(stanza)
     }

@@ -7,10 +7,10 @@
 //! ```
 //! use std::sync::Arc;
 //!
-//! use blockraft_objects::MemoryObjects;
+//! use blockraft_objects::MemoryObjectStore;
 //! use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 //!
-//! let store = EncryptedObjects::new(Arc::new(MemoryObjects::new()), EncryptionKey::generate());
+//! let store = EncryptedObjects::new(Arc::new(MemoryObjectStore::new()), EncryptionKey::generate());
 //! ```
 //!
 //! The object `KEY` is stored as `KEY.age`. An extra header stanza, `blockraft-object`, holds the plaintext length (four

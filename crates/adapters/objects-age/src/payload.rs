@@ -58,7 +58,7 @@ fn stored_length(header: &AgeHeader) -> u64 {
 pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
     let object = RefCell::new(chunks);
     let offset = stored_range(header, range).start;
-    let file = PartialFile { header: &header.bytes, chunks: &object, offset, position: 0 };
+    let file = PartlyFetchedObject { header: &header.bytes, chunks: &object, offset, position: 0 };
     let mut reader = Decryptor::new_buffered(BufReader::with_capacity(header.bytes.len(), file))
         .ok()?
         .decrypt([key.identity()].into_iter())
@@ -92,14 +92,14 @@ impl Write for PendingBytes<'_> {
 }
 
 /// A stored object of which only the header and the chunks at `offset` were fetched.
-struct PartialFile<'a> {
+struct PartlyFetchedObject<'a> {
     header: &'a [u8],
     chunks: &'a RefCell<Vec<u8>>,
     offset: u64,
     position: u64,
 }
 
-impl Read for PartialFile<'_> {
+impl Read for PartlyFetchedObject<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let chunks = self.chunks.borrow();
         let (part, at) =
@@ -110,7 +110,7 @@ impl Read for PartialFile<'_> {
     }
 }
 
-impl Seek for PartialFile<'_> {
+impl Seek for PartlyFetchedObject<'_> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.position = match to {
             SeekFrom::Start(position) => position,

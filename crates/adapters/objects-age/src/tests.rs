@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use age::secrecy::ExposeSecret;
-use blockraft_objects::{ErrorKind, MemoryObjects, ObjectInfo, ObjectStore, suite};
+use blockraft_objects::{ErrorKind, MemoryObjectStore, ObjectInfo, ObjectStore, suite};
 use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -13,7 +13,7 @@ use crate::key::EncryptionKey;
 use crate::store::EncryptedObjects;
 
 /// A store that knows no header yet.
-fn opened(inner: &MemoryObjects) -> EncryptedObjects {
+fn opened(inner: &MemoryObjectStore) -> EncryptedObjects {
     EncryptedObjects::new(Arc::new(inner.clone()), KEY_FILE.parse().unwrap())
 }
 
@@ -23,7 +23,7 @@ async fn only_object(store: &dyn ObjectStore) -> ObjectInfo {
     objects.remove(0)
 }
 
-async fn stored_bytes(inner: &MemoryObjects) -> Bytes {
+async fn stored_bytes(inner: &MemoryObjectStore) -> Bytes {
     let object = only_object(inner).await;
     inner.get(&object.key, 0..object.len).await.unwrap()
 }
@@ -34,13 +34,13 @@ fn content(length: u64) -> Bytes {
 
 #[tokio::test]
 async fn the_store_passes_the_conformance_suite() {
-    suite::run(&opened(&MemoryObjects::new())).await.unwrap();
+    suite::run(&opened(&MemoryObjectStore::new())).await.unwrap();
 }
 
 #[tokio::test]
 async fn lengths_and_ranges_are_exact_at_the_ends_of_chunks() {
     for length in [1, 700, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK, 2 * CHUNK + 9] {
-        let inner = MemoryObjects::new();
+        let inner = MemoryObjectStore::new();
         let content = content(length);
         opened(&inner).put("x", content.clone()).await.unwrap();
         assert_eq!(only_object(&opened(&inner)).await, ObjectInfo::new("x", length));
@@ -54,7 +54,7 @@ async fn lengths_and_ranges_are_exact_at_the_ends_of_chunks() {
 
 #[tokio::test]
 async fn damage_affects_only_its_chunk() {
-    let inner = MemoryObjects::new();
+    let inner = MemoryObjectStore::new();
     let content = content(2 * CHUNK + 9);
     opened(&inner).put("x", content.clone()).await.unwrap();
     let stored = stored_bytes(&inner).await;
@@ -73,7 +73,7 @@ async fn damage_affects_only_its_chunk() {
 
 #[tokio::test]
 async fn an_object_that_another_writer_replaced_is_not_damaged() {
-    let inner = MemoryObjects::new();
+    let inner = MemoryObjectStore::new();
     let reader = opened(&inner);
     reader.put("x", "old".into()).await.unwrap();
     for text in ["new", "much longer", "1"] {
@@ -84,8 +84,8 @@ async fn an_object_that_another_writer_replaced_is_not_damaged() {
 
 #[tokio::test]
 async fn only_an_object_with_the_right_key_and_name_is_read() {
-    let inner = MemoryObjects::new();
-    let other = MemoryObjects::new();
+    let inner = MemoryObjectStore::new();
+    let other = MemoryObjectStore::new();
     inner.put("packs/golden.age", LABELLED.into()).await.unwrap();
     assert_eq!(opened(&inner).get("packs/golden", 0..15).await.unwrap(), "golden content\n");
 

@@ -9,7 +9,7 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, RetryConfig};
 
-use crate::connection::{Connection, ProxyMode, RETRY_TIME_MAX};
+use crate::connection::{ProxyMode, RETRY_TIME_MAX, S3HttpClients};
 use crate::failure::{ServerInfo, StoreLocation, refused};
 use crate::keys::RefreshingCredentials;
 use crate::objects::ObjectStoreAdapter;
@@ -30,7 +30,7 @@ pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<O
         }
     };
     let builder = AmazonS3Builder::new()
-        .with_http_connector(Connection::new(&endpoint, ProxyMode::Proxied, ca_bundle, server.clone())?)
+        .with_http_connector(S3HttpClients::new(&endpoint, ProxyMode::Proxied, ca_bundle, server.clone())?)
         .with_endpoint(base)
         .with_credentials(credentials)
         .with_region(region)

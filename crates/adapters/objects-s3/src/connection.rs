@@ -31,7 +31,7 @@ use crate::{listing, short_body, upload};
 
 /// Has two HTTP clients, because reqwest's read timeout, meant for pauses in a response, also runs during an upload.
 #[derive(Clone, Debug)]
-pub(crate) struct Connection {
+pub(crate) struct S3HttpClients {
     downloads: Client,
     uploads: Client,
     /// Requests to any other origin are refused.
@@ -46,7 +46,7 @@ pub(crate) enum ProxyMode {
     Direct,
 }
 
-impl Connection {
+impl S3HttpClients {
     pub(crate) fn new(
         endpoint: &Url,
         route: ProxyMode,
@@ -93,14 +93,14 @@ impl Connection {
     }
 }
 
-impl HttpConnector for Connection {
+impl HttpConnector for S3HttpClients {
     fn connect(&self, _options: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
     }
 }
 
 #[async_trait]
-impl HttpService for Connection {
+impl HttpService for S3HttpClients {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         if !Url::parse(&request.uri().to_string()).is_ok_and(|url| url.origin() == self.endpoint.origin()) {
             return Err(HttpError::new(

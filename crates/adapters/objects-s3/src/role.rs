@@ -15,11 +15,11 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential
 use object_store::{CredentialProvider, RetryConfig};
 use reqwest::Url;
 
-use crate::connection::{Connection, ProxyMode};
+use crate::connection::{ProxyMode, S3HttpClients};
 use crate::failure::{ServerInfo, refused};
 use crate::variables::{EnvironmentVariables, URL_FORM, plain_url};
 
-pub(crate) struct RoleSettings<'a> {
+pub(crate) struct AssumeRoleSettings<'a> {
     service: Url,
     route: ProxyMode,
     /// The configuration key of `object_store` for the service's address.
@@ -27,7 +27,7 @@ pub(crate) struct RoleSettings<'a> {
     config: Vec<(Key, &'a str)>,
 }
 
-impl<'a> RoleSettings<'a> {
+impl<'a> AssumeRoleSettings<'a> {
     /// `None` unless the operator has chosen a role. The other variables aren't enough, because platforms set them
     /// automatically.
     pub(crate) fn read(variables: &'a EnvironmentVariables) -> Result<Option<Self>, ObjectError> {
@@ -66,7 +66,7 @@ impl<'a> RoleSettings<'a> {
         let base = self.service.as_str().trim_end_matches('/');
         // The credential providers of `object_store` are private, so a client is built just to get its provider.
         let builder = AmazonS3Builder::new()
-            .with_http_connector(Connection::new(&self.service, self.route, ca_bundle, server.clone())?)
+            .with_http_connector(S3HttpClients::new(&self.service, self.route, ca_bundle, server.clone())?)
             .with_config(self.service_key, self.service.as_str())
             .with_metadata_endpoint(base)
             .with_endpoint(base)
@@ -74,19 +74,19 @@ impl<'a> RoleSettings<'a> {
             .with_retry(retry);
         let client = self.config.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value));
         let client = client.build().map_err(|error| server.explain_role(&error))?;
-        Ok(Arc::new(RoleKeys { inner: Arc::clone(client.credentials()), server }))
+        Ok(Arc::new(RoleCredentialProvider { inner: Arc::clone(client.credentials()), server }))
     }
 }
 
 /// Wraps the credential provider of `object_store`, whose failures would otherwise look like responses from the bucket.
 #[derive(Debug)]
-struct RoleKeys {
+struct RoleCredentialProvider {
     inner: AwsCredentialProvider,
     server: ServerInfo,
 }
 
 #[async_trait]
-impl CredentialProvider for RoleKeys {
+impl CredentialProvider for RoleCredentialProvider {
     type Credential = AwsCredential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {

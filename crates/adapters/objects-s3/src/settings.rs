@@ -12,7 +12,7 @@ use reqwest::Url;
 
 use crate::failure::refused;
 use crate::options::{self, RequestOptions};
-use crate::role::{self, RoleSettings};
+use crate::role::{self, AssumeRoleSettings};
 use crate::variables::{EnvironmentVariables, URL_FORM, header, plain_url};
 
 /// How to reach an S3 server. An endpoint is required, and keys or a role. `Debug` shows no key or token.
@@ -96,7 +96,7 @@ impl S3Settings {
     }
 
     pub(crate) fn check(&self) -> Result<ResolvedSettings<'_>, ObjectError> {
-        let role = RoleSettings::read(&self.more)?;
+        let role = AssumeRoleSettings::read(&self.more)?;
         let values = [
             ("AWS_ENDPOINT_URL", &self.endpoint),
             ("AWS_ACCESS_KEY_ID", &self.key_id),
@@ -159,7 +159,7 @@ pub(crate) struct ResolvedSettings<'a> {
 
 pub(crate) enum CredentialSource<'a> {
     Keys(AwsCredential),
-    Role(RoleSettings<'a>),
+    Role(AssumeRoleSettings<'a>),
 }
 
 fn trimmed(value: &str) -> Option<String> {

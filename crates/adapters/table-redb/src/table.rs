@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, io};
 
-use blockraft_platform::DataPath;
+use blockraft_platform::DataPathGuard;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Table, TableDiskSpace, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 use redb::backends::FileBackend;
 use redb::{
@@ -29,7 +29,7 @@ pub struct RedbTable {
     usage: Mutex<SpaceUsage>,
     database: Database,
     lock: Option<LockedFile>,
-    data: Option<DataPath>,
+    data: Option<DataPathGuard>,
 }
 
 impl RedbTable {
@@ -44,7 +44,7 @@ impl RedbTable {
             let lock = LockedFile::open(path, |file| Self::create(FileBackend::new(file)))?;
             let mut table = Self::open_with(FileBackend::new(lock.handle()?), CACHE_BYTES)?;
             table.lock = Some(lock);
-            table.data = Some(DataPath::mark(path)?);
+            table.data = Some(DataPathGuard::mark(path)?);
             Ok(table)
         };
         open()
@@ -111,9 +111,9 @@ impl Table for RedbTable {
         .map_err(|error| WriteError { source: error.into() })
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         let (volume, allocated) = self.lock.as_ref()?.measure()?;
-        let mut space = TableSpace::default();
+        let mut space = TableDiskSpace::default();
         space.volume_bytes = volume.bytes;
         space.free_bytes = volume.free_bytes;
         space.reusable_bytes = self.usage.lock().reusable_bytes(allocated);

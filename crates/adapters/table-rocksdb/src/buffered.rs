@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, ReadError, WriteError};
-use blockraft_table::{Table, TableSpace, View, WriteBatch};
+use blockraft_table::{Table, TableDiskSpace, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 
 use crate::buffer::{BufferedValue, WriteBuffer};
@@ -22,7 +22,7 @@ use crate::worker::WriterThread;
 /// thread's error, and from then on every write fails. A flush and the drop pass all changes on. So does a batch that
 /// removes a range or is as large as a buffer, and then goes straight to the table.
 pub struct BufferedTable<T: Table = RocksTable> {
-    shared: Arc<SharedTable<T>>,
+    shared: Arc<SharedBufferedTable<T>>,
     /// Locked for every write.
     writing: Mutex<WriterState>,
     bytes_max: usize,
@@ -38,14 +38,14 @@ struct WriterState {
 /// Writes borrowed changes as one batch.
 type WriteBorrowed<T> = fn(&T, &[(&[u8], BufferedValue<'_>)]) -> Result<(), WriteError>;
 
-struct SharedTable<T> {
+struct SharedBufferedTable<T> {
     table: T,
     write: WriteBorrowed<T>,
-    buffers: RwLock<BufferPair>,
+    buffers: RwLock<WriteBufferPair>,
 }
 
 #[derive(Default)]
-struct BufferPair {
+struct WriteBufferPair {
     filling: Arc<RwLock<WriteBuffer>>,
     /// Older than `filling`. Kept until the table has its changes, and so also after a failure.
     full: Option<Arc<RwLock<WriteBuffer>>>,
@@ -74,7 +74,7 @@ impl BufferedTable {
 
 impl<T: Table> BufferedTable<T> {
     fn over(table: T, write: WriteBorrowed<T>, bytes_max: usize) -> Self {
-        let shared = Arc::new(SharedTable { table, write, buffers: RwLock::default() });
+        let shared = Arc::new(SharedBufferedTable { table, write, buffers: RwLock::default() });
         Self { shared, writing: Mutex::default(), bytes_max: bytes_max.min(BYTES_MAX) }
     }
 
@@ -119,7 +119,7 @@ impl<T: Table> BufferedTable<T> {
         let filling = Arc::clone(&self.shared.buffers.read().filling);
         if filling.read().version() != 0 {
             let next = Arc::new(RwLock::new(filling.read().successor()));
-            *self.shared.buffers.write() = BufferPair { filling: next, full: Some(filling) };
+            *self.shared.buffers.write() = WriteBufferPair { filling: next, full: Some(filling) };
         }
         Ok(())
     }
@@ -134,7 +134,7 @@ impl<T: Table> BufferedTable<T> {
     }
 }
 
-impl<T: Table> SharedTable<T> {
+impl<T: Table> SharedBufferedTable<T> {
     /// Moves the changes of the full buffer, if any, to the table.
     fn pass_on(&self) -> Result<(), WriteError> {
         let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
@@ -175,7 +175,7 @@ impl<T: Table> Table for BufferedTable<T> {
         !is_read && !self.writing.is_locked() && !self.is_full()
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         self.shared.table.space()
     }
 

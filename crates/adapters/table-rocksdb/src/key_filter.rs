@@ -21,10 +21,10 @@ pub(crate) struct KeyFilter {
     /// Has every key of the table.
     complete: RwLock<Option<Arc<BloomFilter>>>,
     /// Locked for every write to the table.
-    stage: Mutex<FilterState>,
+    stage: Mutex<KeyFilterState>,
 }
 
-enum FilterState {
+enum KeyFilterState {
     /// A scan begins once this many more keys have been written.
     Waiting(usize),
     /// The filter has the keys before `next`, and all keys written since the scan began.
@@ -49,7 +49,7 @@ impl RefUnwindSafe for KeyFilter {}
 impl KeyFilter {
     /// A filter that grows within `bytes`, for up to a key per byte.
     pub(crate) fn new(bytes: RangeInclusive<usize>) -> Self {
-        let stage = Mutex::new(FilterState::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
+        let stage = Mutex::new(KeyFilterState::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
         Self { bytes, complete: RwLock::default(), stage }
     }
 
@@ -76,27 +76,27 @@ impl KeyFilter {
     ) -> T {
         let mut stage = self.stage.lock();
         let complete = self.complete.read().clone();
-        let successor = if let FilterState::Scanning { bloom, .. } = &*stage { Some(bloom) } else { None };
+        let successor = if let KeyFilterState::Scanning { bloom, .. } = &*stage { Some(bloom) } else { None };
         let count = keys.inspect(|key| complete.iter().chain(successor).for_each(|bloom| bloom.insert(key))).count();
         let written = write();
         match &mut *stage {
-            FilterState::Waiting(left) if count < *left => *left -= count,
-            FilterState::Complete if complete.is_some_and(|bloom| !bloom.is_full()) => {}
-            FilterState::Waiting(_) | FilterState::Complete => *stage = self.scan_for(estimate()),
-            FilterState::Scanning { .. } => {}
+            KeyFilterState::Waiting(left) if count < *left => *left -= count,
+            KeyFilterState::Complete if complete.is_some_and(|bloom| !bloom.is_full()) => {}
+            KeyFilterState::Waiting(_) | KeyFilterState::Complete => *stage = self.scan_for(estimate()),
+            KeyFilterState::Scanning { .. } => {}
         }
-        if let FilterState::Scanning { bloom, next } = &mut *stage
+        if let KeyFilterState::Scanning { bloom, next } = &mut *stage
             && count > 0
         {
             let wait = |keys| {
                 *self.complete.write() = None;
-                FilterState::Waiting(keys)
+                KeyFilterState::Waiting(keys)
             };
             match scan(next, count.saturating_mul(SCANNED_PER_KEY), bloom) {
                 ScanOutcome::Until(key) if bloom.has_headroom() => *next = key,
                 ScanOutcome::All if bloom.has_headroom() => {
                     *self.complete.write() = Some(Arc::clone(bloom));
-                    *stage = FilterState::Complete;
+                    *stage = KeyFilterState::Complete;
                 }
                 // Without a filter, the reads report any damage themselves.
                 ScanOutcome::Failed => *stage = wait(bloom.bytes()),
@@ -109,9 +109,9 @@ impl KeyFilter {
     }
 
     /// Begins a scan into a new filter with capacity for twice `keys`.
-    fn scan_for(&self, keys: usize) -> FilterState {
+    fn scan_for(&self, keys: usize) -> KeyFilterState {
         let bytes = keys.saturating_mul(2).max(*self.bytes.start()).min(*self.bytes.end());
-        FilterState::Scanning { bloom: Arc::new(BloomFilter::new(bytes)), next: Vec::new() }
+        KeyFilterState::Scanning { bloom: Arc::new(BloomFilter::new(bytes)), next: Vec::new() }
     }
 }
 

@@ -16,10 +16,10 @@
 //!
 //! ```
 //! use blockraft_table::{Change, Table, WriteBatch};
-//! use blockraft_table_rocksdb::{IfMissing, Options, RocksTable};
+//! use blockraft_table_rocksdb::{MissingDatabasePolicy, Options, RocksTable};
 //!
 //! let directory = tempfile::tempdir()?;
-//! let table = RocksTable::open(directory.path(), &Options::default(), IfMissing::Made)?;
+//! let table = RocksTable::open(directory.path(), &Options::default(), MissingDatabasePolicy::Made)?;
 //! table.write(WriteBatch { changes: vec![Change::Set { key: b"a key".to_vec(), value: vec![7] }] })?;
 //! assert_eq!(table.get(b"a key")?, Some(vec![7]));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -53,9 +53,9 @@ mod worker;
 
 pub use buffered::BufferedTable;
 pub use health::DatabaseHealth;
-pub use options::{BackgroundErrors, Options};
-pub use table::{IfMissing, RocksTable};
-pub use watched::WatchedTable;
+pub use options::{BackgroundErrorPolicy, Options};
+pub use table::{MissingDatabasePolicy, RocksTable};
+pub use watched::HealthTrackingTable;
 
 #[cfg(test)]
 mod tests;

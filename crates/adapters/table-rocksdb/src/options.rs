@@ -14,12 +14,12 @@ pub struct Options {
     /// reads reopen files repeatedly.
     pub open_files_max: u32,
     /// The handling of background errors.
-    pub background_errors: BackgroundErrors,
+    pub background_errors: BackgroundErrorPolicy,
 }
 
 /// The consequence of a failed memtable write or a failed compaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BackgroundErrors {
+pub enum BackgroundErrorPolicy {
     /// No write succeeds until the table is reopened, as after a failed sync.
     ///
     /// A full disk is an exception: RocksDB may resume by itself once there is free space. To make that error final
@@ -36,7 +36,7 @@ impl Default for Options {
             memtable_bytes: 16 << 20,
             cache_bytes: 32 << 20,
             open_files_max: 256,
-            background_errors: BackgroundErrors::Final,
+            background_errors: BackgroundErrorPolicy::Final,
         }
     }
 }
@@ -51,7 +51,7 @@ impl Options {
     /// The options for opening a database.
     pub(crate) fn rocksdb(&self) -> Result<rocksdb::Options, rocksdb::Error> {
         let mut rocksdb = rocksdb::Options::default();
-        if self.background_errors == BackgroundErrors::Final {
+        if self.background_errors == BackgroundErrorPolicy::Final {
             // The Rust API has no setter for this option.
             rocksdb = rocksdb.get_options_from_string("max_bgerror_resume_count=0")?;
         }

@@ -5,9 +5,9 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_platform::DataPath;
+use blockraft_platform::DataPathGuard;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, Table, TableDiskSpace, View, WriteBatch};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{DB, DEFAULT_COLUMN_FAMILY_NAME, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
@@ -28,12 +28,12 @@ pub struct RocksTable {
     /// The options for reads without a view. Kept, since new options need an allocation.
     latest: Arc<ReadOptions>,
     filter: Option<Arc<KeyFilter>>,
-    _data: Option<Arc<DataPath>>,
+    _data: Option<Arc<DataPathGuard>>,
 }
 
 /// What to do if no database exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IfMissing {
+pub enum MissingDatabasePolicy {
     /// Create an empty database.
     Made,
     /// Return an error.
@@ -54,12 +54,12 @@ impl RocksTable {
     ///
     /// # Errors
     /// The database doesn't exist and must not be created, is damaged or in use, or RocksDB failed.
-    pub fn open(path: &Path, options: &Options, missing: IfMissing) -> Result<Self, rocksdb::Error> {
+    pub fn open(path: &Path, options: &Options, missing: MissingDatabasePolicy) -> Result<Self, rocksdb::Error> {
         let mut rocksdb = options.rocksdb()?;
-        rocksdb.create_if_missing(missing == IfMissing::Made);
+        rocksdb.create_if_missing(missing == MissingDatabasePolicy::Made);
         // Batched reads need a handle of the column family, which `DB::open` doesn't keep.
         let database = DB::open_cf_with_opts(&rocksdb, path, [(DEFAULT_COLUMN_FAMILY_NAME, rocksdb.clone())])?;
-        let data = DataPath::mark(path).ok().map(Arc::new);
+        let data = DataPathGuard::mark(path).ok().map(Arc::new);
         Ok(Self { database: Arc::new(database), prefix: None, latest: Arc::default(), filter: None, _data: data })
     }
 
@@ -188,10 +188,10 @@ impl Table for RocksTable {
     }
 
     /// Reports the size and free space of the database's volume.
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         let volume =
             blockraft_platform::VolumeSpace::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
-        let mut space = TableSpace::default();
+        let mut space = TableDiskSpace::default();
         space.volume_bytes = volume.bytes;
         space.free_bytes = volume.free_bytes;
         Some(space)

@@ -8,13 +8,13 @@ use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{BlockBasedOptions, SstFileWriter};
 use tempfile::TempDir;
 
-use crate::{BufferedTable, IfMissing, Options, RocksTable};
+use crate::{BufferedTable, MissingDatabasePolicy, Options, RocksTable};
 
 struct TestDirectory(TempDir, Option<u8>);
 
 impl suite::Directory for TestDirectory {
     fn open(&self) -> Box<dyn Table> {
-        let table = RocksTable::open(self.0.path(), &Options::default(), IfMissing::Made).unwrap();
+        let table = RocksTable::open(self.0.path(), &Options::default(), MissingDatabasePolicy::Made).unwrap();
         Box::new(self.1.map_or_else(|| table.clone(), |prefix| table.clone().behind(prefix)))
     }
 }
@@ -32,7 +32,7 @@ fn it_keeps_every_claim_behind_a_buffer() {
 
     impl suite::Directory for Buffered {
         fn open(&self) -> Box<dyn Table> {
-            let table = RocksTable::open(self.0.path(), &Options::default(), IfMissing::Made).unwrap();
+            let table = RocksTable::open(self.0.path(), &Options::default(), MissingDatabasePolicy::Made).unwrap();
             Box::new(BufferedTable::new(table.behind(1), 500))
         }
     }
@@ -63,7 +63,7 @@ fn no_more_files_are_open_than_asked_for() {
     let file = temp_dir.path().join("row");
     let path = temp_dir.path().join("table");
     let options = Options { open_files_max: 20, ..Options::default() };
-    let table = RocksTable::open(&path, &options, IfMissing::Made).unwrap();
+    let table = RocksTable::open(&path, &options, MissingDatabasePolicy::Made).unwrap();
     for number in 0..30 {
         let written_with = rocksdb::Options::default();
         let mut writer = SstFileWriter::create(&written_with);
@@ -84,7 +84,7 @@ fn no_more_files_are_open_than_asked_for() {
 #[test]
 fn text_logs_and_compactions_are_bounded() {
     let dir = tempfile::tempdir().unwrap();
-    RocksTable::open(dir.path(), &Options::default(), IfMissing::Made).unwrap();
+    RocksTable::open(dir.path(), &Options::default(), MissingDatabasePolicy::Made).unwrap();
     let files = fs::read_dir(dir.path()).unwrap().map(Result::unwrap);
     let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
     let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
@@ -107,7 +107,8 @@ fn table_of_one_file(written_with: &rocksdb::Options) -> (TempDir, RocksTable) {
         writer.put(key(2 * number), [7; 20]).unwrap();
     }
     writer.finish().unwrap();
-    let table = RocksTable::open(&temp_dir.path().join("table"), &Options::default(), IfMissing::Made).unwrap();
+    let table =
+        RocksTable::open(&temp_dir.path().join("table"), &Options::default(), MissingDatabasePolicy::Made).unwrap();
     table.database().ingest_external_file(vec![file]).unwrap();
     (temp_dir, table)
 }

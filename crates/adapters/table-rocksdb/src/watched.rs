@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{KeyRange, PageLimit, Table, TableSpace, View, WriteBatch};
+use blockraft_table::{KeyRange, PageLimit, Table, TableDiskSpace, View, WriteBatch};
 
 use crate::health::DatabaseHealth;
 
 /// A RocksDB table that reports its failures to a [`DatabaseHealth`], which decides whether they are damage.
 #[derive(Debug)]
-pub struct WatchedTable<T> {
+pub struct HealthTrackingTable<T> {
     table: T,
     health: Arc<DatabaseHealth>,
 }
@@ -19,7 +19,7 @@ struct HealthTrackingView<'a> {
     health: &'a DatabaseHealth,
 }
 
-impl<T: Table> WatchedTable<T> {
+impl<T: Table> HealthTrackingTable<T> {
     /// Reports the failures of `table` to `health`.
     #[must_use]
     pub const fn new(table: T, health: Arc<DatabaseHealth>) -> Self {
@@ -27,7 +27,7 @@ impl<T: Table> WatchedTable<T> {
     }
 }
 
-impl<T: Table> Table for WatchedTable<T> {
+impl<T: Table> Table for HealthTrackingTable<T> {
     fn view(&self) -> Box<dyn View + '_> {
         Box::new(HealthTrackingView { view: self.table.view(), health: &self.health })
     }
@@ -44,7 +44,7 @@ impl<T: Table> Table for WatchedTable<T> {
         self.table.has_memory_capacity()
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         self.table.space()
     }
 

@@ -18,7 +18,7 @@ use crate::limits::{
     QuicLimits, SEND_WINDOW_BYTES, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
 use crate::provider::hmac;
-use crate::socket::{self, PortReleased, SharedSocket};
+use crate::socket::{self, PortReleaseSignal, SharedSocket};
 
 /// The key for QUIC's stateless resets, with which a restarted node tells peers that their old connections are dead.
 ///
@@ -64,7 +64,7 @@ pub(crate) fn endpoint(
     reset_key: &ResetKey,
     server: Option<ServerConfig>,
     limits: &QuicLimits,
-) -> io::Result<(Endpoint, PortReleased)> {
+) -> io::Result<(Endpoint, PortReleaseSignal)> {
     // quinn's default has a random key. A restarted node must compute the same tokens, so the algorithm is fixed too.
     let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, &reset_key.0);
     let mut config = EndpointConfig::new(Arc::new(hmac_key));

@@ -13,7 +13,7 @@ use crate::buffers::PooledBuffer;
 /// The lengths that precede a transfer, request or response. On the wire: one length byte, the preamble in postcard
 /// encoding, then the header and body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Preamble {
+pub(crate) struct FramePreamble {
     pub(crate) header_bytes: u32,
     pub(crate) body_bytes: u32,
 }
@@ -35,7 +35,7 @@ pub(crate) enum StreamError {
     },
 }
 
-impl Preamble {
+impl FramePreamble {
     pub(crate) fn of(header: &Bytes, body: &Bytes) -> Self {
         let bytes = |bytes: &Bytes| u32::try_from(bytes.len()).expect("sizes were checked against limits below 4 GiB");
         Self { header_bytes: bytes(header), body_bytes: bytes(body) }

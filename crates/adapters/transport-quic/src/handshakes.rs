@@ -29,7 +29,7 @@ struct HandshakeCounts {
 
 /// The decision about an incoming connection.
 #[derive(Debug)]
-pub(crate) enum HandshakeAdmission {
+pub(crate) enum HandshakeDecision {
     /// Begin the handshake.
     Begin(HandshakePermit),
     /// Send a QUIC retry, so that the dialler validates its address first, at no cost to the node.
@@ -69,7 +69,7 @@ impl HandshakeLimiter {
     }
 
     /// Decides about a connection from `remote`.
-    pub(crate) fn admit(&self, remote: SocketAddr, address: AddressValidation) -> HandshakeAdmission {
+    pub(crate) fn admit(&self, remote: SocketAddr, address: AddressValidation) -> HandshakeDecision {
         let QuicLimits { handshakes_max, handshakes_per_address_max, handshakes_of_members, .. } = self.limits;
         let remote = canonical(remote);
         let mut state = self.state.lock();
@@ -77,18 +77,18 @@ impl HandshakeLimiter {
         let of_address = state.of_address.get(&remote.ip()).copied().unwrap_or(0);
         let crowded = !member && of_address >= handshakes_per_address_max;
         if address == AddressValidation::Claimed && (crowded || state.under_way > handshakes_max / 4) {
-            return HandshakeAdmission::Prove;
+            return HandshakeDecision::Prove;
         }
         let kept_for_members = if member { 0 } else { handshakes_of_members };
         if crowded || handshakes_max.saturating_sub(kept_for_members) <= state.under_way {
-            return HandshakeAdmission::Refuse;
+            return HandshakeDecision::Refuse;
         }
         state.under_way += 1;
         let counted = (address == AddressValidation::Proven).then_some(remote.ip());
         if let Some(ip) = counted {
             *state.of_address.entry(ip).or_default() += 1;
         }
-        HandshakeAdmission::Begin(HandshakePermit { state: Arc::clone(&self.state), address: counted })
+        HandshakeDecision::Begin(HandshakePermit { state: Arc::clone(&self.state), address: counted })
     }
 }
 

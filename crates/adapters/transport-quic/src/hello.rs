@@ -23,7 +23,7 @@ pub struct Hello {
     /// Identifies the current run of the sender's process.
     pub boot: BootNonce,
     /// The lane of the connection.
-    pub lane: Lane,
+    pub lane: ConnectionLane,
     /// A random number, the same for both connections of a dial, by which the accepting end pairs them.
     pub dial: u64,
     /// The oldest version of the messages above the transport that the sender speaks.
@@ -34,7 +34,7 @@ pub struct Hello {
 
 /// A lane between two nodes, with its own connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Lane {
+pub enum ConnectionLane {
     /// Frames, on a single stream.
     Control,
     /// Transfers, on a stream per transfer. The lane has its own connection, because unread streams use up a
@@ -60,7 +60,13 @@ pub enum HelloError {
 impl Hello {
     /// The Hello of `peer` in `cluster` for a connection.
     #[must_use]
-    pub fn new(cluster: ClusterId, peer: Peer, lane: Lane, dial: u64, wire_versions: &RangeInclusive<u16>) -> Self {
+    pub fn new(
+        cluster: ClusterId,
+        peer: Peer,
+        lane: ConnectionLane,
+        dial: u64,
+        wire_versions: &RangeInclusive<u16>,
+    ) -> Self {
         let Peer { node, incarnation, boot } = peer;
         let wire_version_min = *wire_versions.start();
         let wire_version_max = *wire_versions.end();

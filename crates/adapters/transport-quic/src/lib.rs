@@ -79,7 +79,7 @@
 //!    [`Hello`](hello::Hello). An [`IdentityPolicy`] makes the final decision. An unknown id with a valid certificate
 //!    is admitted.
 //! 2. *No replay.* Early data, session tickets and resumption are disabled, so every connection is fully authenticated.
-//! 3. *Typed rejections.* A rejected connection is closed with a [`Refusal`]. [`QuicTransport::refusals`] counts them,
+//! 3. *Typed rejections.* A rejected connection is closed with a [`ConnectionCloseReason`]. [`QuicTransport::refusals`] counts them,
 //!    and their logging is rate-limited. All TLS failures count as `Handshake`.
 //! 4. *Two connections per pair of nodes*, so that unread bulk data can't exhaust the flow control window for frames. A
 //!    node dials any peer whose address it knows. If both dial at once, both keep the connection from the lower id, and
@@ -94,7 +94,7 @@
 //!
 //! # Errors
 //!
-//! [`ShortSecret`], [`BindError`], [`SocketFailed`], [`ConnectError`], [`RequestError`] (which says whether the request
+//! [`SecretTooShortError`], [`BindError`], [`SocketFailedError`], [`ConnectError`], [`RequestError`] (which says whether the request
 //! may have been executed), [`RespondError`], and the errors of `blockraft-transport`.
 //!
 //! # Limits
@@ -129,18 +129,18 @@ pub mod transport;
 mod trust;
 
 pub use client::connection::{ClientConnection, ConnectError, RequestError};
-pub use client::listener::{ClientListener, ClientRequest, RespondError, Responder};
+pub use client::listener::{ClientListener, ClientRequest, ClientResponder, RespondError};
 pub use endpoint::ResetKey;
 pub use limits::QuicLimits;
-pub use opener::{Quic, ShortSecret};
+pub use opener::{Quic, SecretTooShortError};
 pub use pki::authority::Authority;
 pub use pki::credentials::Credentials;
 pub use pki::holders::{HeldCertificate, held_certificates};
 pub use policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
-pub use refusal::Refusal;
+pub use refusal::ConnectionCloseReason;
 pub use revoked_keys::KeyFingerprint;
 pub use subject::{ClientName, Subject};
-pub use transport::{BindError, QuicConfig, QuicTransport, SocketFailed};
+pub use transport::{BindError, QuicConfig, QuicTransport, SocketFailedError};
 
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::endpoint::ResetKey;
 use crate::limits::QuicLimits;
 use crate::listen::{address_to_bind, listening_for, resolve_localhost};
-use crate::pki::authority::{Authority, IssueError};
+use crate::pki::authority::{Authority, IssueCertificateError};
 use crate::provider::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use crate::subject::Subject;
 use crate::transport::{BindError, QuicConfig, QuicTransport};
@@ -42,7 +42,7 @@ pub struct Quic {
 /// A secret that is too short to be safe.
 #[derive(Clone, PartialEq, Eq, Error)]
 #[error("the secret has {bytes} bytes, and needs at least {SECRET_BYTES_MIN}: make one with `openssl rand -hex 32`")]
-pub struct ShortSecret {
+pub struct SecretTooShortError {
     bytes: usize,
 }
 
@@ -54,12 +54,12 @@ impl Quic {
     ///
     /// # Errors
     ///
-    /// [`ShortSecret`]: fewer than 32 bytes are left.
-    pub fn from_secret(secret: impl AsRef<[u8]>) -> Result<Self, ShortSecret> {
+    /// [`SecretTooShortError`]: fewer than 32 bytes are left.
+    pub fn from_secret(secret: impl AsRef<[u8]>) -> Result<Self, SecretTooShortError> {
         let secret = secret.as_ref();
         let secret = str::from_utf8(secret).map_or(secret, |text| value::clean(text).as_bytes());
         if secret.len() < SECRET_BYTES_MIN {
-            return Err(ShortSecret { bytes: secret.len() });
+            return Err(SecretTooShortError { bytes: secret.len() });
         }
         Ok(Self { secret: Salt::new(HKDF_SHA256, SALT).extract(secret), listen: None })
     }
@@ -91,7 +91,7 @@ impl Quic {
         }
     }
 
-    pub(crate) fn config(&self, binding: &Binding) -> Result<QuicConfig, IssueError> {
+    pub(crate) fn config(&self, binding: &Binding) -> Result<QuicConfig, IssueCertificateError> {
         let Peer { node, incarnation, boot } = binding.peer();
         let cluster = ClusterId::from_bytes(self.derive(&[b"cluster"]));
         let subject = Subject::Node { cluster, node, incarnation };
@@ -133,7 +133,7 @@ impl fmt::Debug for Quic {
 }
 
 /// Prints the message, because a `main` that returns the error prints its `Debug` form.
-impl fmt::Debug for ShortSecret {
+impl fmt::Debug for SecretTooShortError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }

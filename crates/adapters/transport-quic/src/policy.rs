@@ -2,9 +2,9 @@
 
 pub use blockraft_transport::policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 
-impl Refusal {
+impl ConnectionCloseReason {
     /// The identity policy's reason for this refusal, if the policy caused it.
     pub(crate) const fn identity(self) -> Option<IdentityRefusal> {
         match self {

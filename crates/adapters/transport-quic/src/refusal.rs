@@ -13,7 +13,7 @@ use quinn::{ApplicationClose, ConnectionError, TransportErrorCode, VarInt};
 /// The numbers are part of the protocol and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
-pub enum Refusal {
+pub enum ConnectionCloseReason {
     /// TLS failed: another authority, an expired certificate, no certificate, another cluster's name, another protocol.
     Handshake,
     /// A client's certificate on the peers' lane, or a node's on the clients'.
@@ -59,7 +59,7 @@ pub(crate) struct RefusalCounter {
     state: Mutex<RefusalCounts>,
 }
 
-impl Refusal {
+impl ConnectionCloseReason {
     /// All reasons with their numbers and names.
     const TABLE: [(Self, u32, &'static str); 17] = [
         (Self::Handshake, 1, "handshake"),
@@ -157,7 +157,7 @@ impl Refusal {
     }
 }
 
-impl From<OpenError> for Refusal {
+impl From<OpenError> for ConnectionCloseReason {
     fn from(error: OpenError) -> Self {
         match error {
             OpenError::Settled { .. } => Self::Settled,
@@ -167,7 +167,7 @@ impl From<OpenError> for Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ConnectionCloseReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -180,7 +180,7 @@ impl RefusalCounter {
     }
 
     /// Counts and traces a refusal by the node.
-    pub(crate) fn note(&self, refusal: Refusal, remote: std::net::SocketAddr, detail: &dyn fmt::Debug) {
+    pub(crate) fn note(&self, refusal: ConnectionCloseReason, remote: std::net::SocketAddr, detail: &dyn fmt::Debug) {
         let mut state = self.state.lock();
         *state.counts.entry(refusal).or_default() += 1;
         let now = Instant::now();
@@ -199,14 +199,14 @@ impl RefusalCounter {
         }
     }
 
-    pub(crate) fn counts(&self) -> BTreeMap<Refusal, u64> {
+    pub(crate) fn counts(&self) -> BTreeMap<ConnectionCloseReason, u64> {
         self.state.lock().counts.clone()
     }
 }
 
 #[derive(Debug)]
 struct RefusalCounts {
-    counts: BTreeMap<Refusal, u64>,
+    counts: BTreeMap<ConnectionCloseReason, u64>,
     second: Instant,
     traced: u32,
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use x509_parser::parse_x509_certificate;
 
 use crate::provider::digest::{SHA256, digest};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::subject::SubjectError;
 
 /// The fingerprint of a public key: SHA-256 of the key as it stands in certificates (SubjectPublicKeyInfo, DER).
@@ -97,15 +97,15 @@ impl RevokedKeys {
     }
 
     /// Refuses a listed key.
-    pub(crate) fn check(&self, key: &KeyFingerprint) -> Result<(), Refusal> {
-        if self.keys.borrow().contains(key) { Err(Refusal::LostKey) } else { Ok(()) }
+    pub(crate) fn check(&self, key: &KeyFingerprint) -> Result<(), ConnectionCloseReason> {
+        if self.keys.borrow().contains(key) { Err(ConnectionCloseReason::LostKey) } else { Ok(()) }
     }
 
     /// Resolves when the key is listed.
-    pub(crate) async fn until_listed(&self, key: &KeyFingerprint) -> Refusal {
+    pub(crate) async fn until_listed(&self, key: &KeyFingerprint) -> ConnectionCloseReason {
         let mut keys = self.keys.subscribe();
         // `self` owns the sender, so waiting ends only with the key in the list.
         let _listed = keys.wait_for(|keys| keys.contains(key)).await;
-        Refusal::LostKey
+        ConnectionCloseReason::LostKey
     }
 }

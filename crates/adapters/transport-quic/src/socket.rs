@@ -24,18 +24,18 @@ pub(crate) struct SharedSocket {
 
 /// Signals the close of a [`SharedSocket`].
 #[derive(Clone, Debug)]
-pub(crate) struct PortReleased(watch::Receiver<()>);
+pub(crate) struct PortReleaseSignal(watch::Receiver<()>);
 
 impl SharedSocket {
     /// Registers `socket` with the current tokio runtime.
-    pub(crate) fn new(socket: UdpSocket) -> io::Result<(Arc<Self>, PortReleased)> {
+    pub(crate) fn new(socket: UdpSocket) -> io::Result<(Arc<Self>, PortReleaseSignal)> {
         let (open, released) = watch::channel(());
         let inner = TokioRuntime.wrap_udp_socket(socket)?;
-        Ok((Arc::new(Self { inner, _open: open }), PortReleased(released)))
+        Ok((Arc::new(Self { inner, _open: open }), PortReleaseSignal(released)))
     }
 }
 
-impl PortReleased {
+impl PortReleaseSignal {
     /// Resolves when the socket is closed and its port free. Cancel-safe.
     pub(crate) async fn wait(mut self) {
         while self.0.changed().await.is_ok() {}

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
 #[derive(Debug, Default)]
-pub(crate) struct Tasks {
+pub(crate) struct TransportTasks {
     running: Mutex<RunningTasks>,
 }
 
@@ -14,7 +14,7 @@ struct RunningTasks {
     ended: bool,
 }
 
-impl Tasks {
+impl TransportTasks {
     /// Starts a task; after [`end`](Self::end) the task is dropped instead.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> Option<AbortHandle> {
         let mut running = self.running.lock();

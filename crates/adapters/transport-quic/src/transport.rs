@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::Connections;
 use blockraft_transport::{
-    Bulk, BulkError, CertificateEnds, ConnectFailure, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, Probe,
-    SendError, Transport,
+    Bulk, BulkError, CertificateExpiryTimes, ConnectFailure, Incoming, NetworkPathStatus, Peer, PeerAddress,
+    PeerProbeOutcome, PeerStatus, SendError, Transport,
 };
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use bytes::Bytes;
@@ -23,23 +23,23 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use crate::client::listener::{ClientAdmission, ClientListener};
+use crate::client::listener::{ClientAdmissionControl, ClientListener};
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
-use crate::handshakes::{AddressValidation, HandshakeAdmission, HandshakeLimiter, HandshakePermit};
+use crate::handshakes::{AddressValidation, HandshakeDecision, HandshakeLimiter, HandshakePermit};
 use crate::limits::QuicLimits;
 use crate::peer::dialling::{DialConfigs, DialContext};
 use crate::peer::handshake;
 use crate::peer::handshake::LocalIdentity;
-use crate::peer::link::{self, LinkRoute};
+use crate::peer::link::{self, PeerLinkHandle};
 use crate::peer::liveness::responds;
-use crate::peer::pairing::{ConnectionPair, LanePairing};
+use crate::peer::pairing::{ConnectionPair, LanePairingTable};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::IdentityPolicy;
-use crate::refusal::{Refusal, RefusalCounter};
+use crate::refusal::{ConnectionCloseReason, RefusalCounter};
 use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
-use crate::socket::PortReleased;
+use crate::socket::PortReleaseSignal;
 use crate::subject::Subject;
-use crate::tasks::Tasks;
+use crate::tasks::TransportTasks;
 use crate::tls;
 use crate::trust::TrustSource;
 
@@ -100,7 +100,7 @@ pub enum BindError {
 /// The process should end: a restart binds the port anew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the UDP socket at {listen} has failed: nothing is received any more")]
-pub struct SocketFailed {
+pub struct SocketFailedError {
     /// The address of the failed socket.
     pub listen: SocketAddr,
 }
@@ -112,7 +112,7 @@ pub struct SocketFailed {
 /// port while the response is being sent.
 #[derive(Debug)]
 pub struct QuicTransport {
-    shared: Arc<TransportShared>,
+    shared: Arc<SharedTransportState>,
 }
 
 impl QuicTransport {
@@ -136,8 +136,8 @@ impl QuicTransport {
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
         let peer = Peer { node, incarnation, boot };
         let revoked_keys = RevokedKeys::new();
-        let (admissions, clients) = ClientAdmission::new(cluster, &limits, revoked_keys.clone());
-        let shared = Arc::new(TransportShared {
+        let (admissions, clients) = ClientAdmissionControl::new(cluster, &limits, revoked_keys.clone());
+        let shared = Arc::new(SharedTransportState {
             identity: LocalIdentity {
                 cluster,
                 peer,
@@ -152,13 +152,13 @@ impl QuicTransport {
             certificate_ends: Mutex::new(credentials.ends()),
             connections: Connections::new(node, limits.connections),
             bulks: BulkInbox::new(limits.bulk_unread_bytes_max),
-            pairing: LanePairing::default(),
+            pairing: LanePairingTable::default(),
             handshakes: HandshakeLimiter::new(&limits),
             admissions,
             refusals: RefusalCounter::new(),
             dialers: Mutex::default(),
             failures: Mutex::default(),
-            tasks: Tasks::default(),
+            tasks: TransportTasks::default(),
             runtime: Handle::current(),
             is_deaf: watch::Sender::new(false),
             limits,
@@ -192,7 +192,7 @@ impl QuicTransport {
 
     /// Refuses the holders of these keys from now on, nodes and clients alike, and ends their live connections.
     ///
-    /// The list replaces the previous list. Refused ends are told [`Refusal::LostKey`].
+    /// The list replaces the previous list. Refused ends are told [`ConnectionCloseReason::LostKey`].
     pub fn refuse_keys(&self, keys: BTreeSet<KeyFingerprint>) {
         self.shared.identity.revoked_keys.replace(keys);
     }
@@ -206,14 +206,14 @@ impl QuicTransport {
     /// Resolves when the transport can't receive any more without having been closed.
     ///
     /// Never resolves while the transport works, nor once it is gone. Cancel-safe.
-    pub fn failed(&self) -> impl Future<Output = SocketFailed> + Send + use<> {
+    pub fn failed(&self) -> impl Future<Output = SocketFailedError> + Send + use<> {
         let mut is_deaf = self.shared.is_deaf.subscribe();
         let listen = self.shared.local;
         async move {
             if is_deaf.wait_for(|is_deaf| *is_deaf).await.is_err() {
                 core::future::pending::<()>().await;
             }
-            SocketFailed { listen }
+            SocketFailedError { listen }
         }
     }
 
@@ -241,7 +241,7 @@ impl QuicTransport {
 
     /// The number of connections refused by the node since the start, by reason.
     #[must_use]
-    pub fn refusals(&self) -> BTreeMap<Refusal, u64> {
+    pub fn refusals(&self) -> BTreeMap<ConnectionCloseReason, u64> {
         self.shared.refusals.counts()
     }
 }
@@ -253,7 +253,7 @@ impl Transport for QuicTransport {
     }
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        let give = |route: LinkRoute, transfer| async move { route.bulk.give(to, transfer).await };
+        let give = |route: PeerLinkHandle, transfer| async move { route.bulk.give(to, transfer).await };
         self.shared.connections.carry_bulk(to, transfer, give).await
     }
 
@@ -317,11 +317,11 @@ impl Transport for QuicTransport {
         cause.filter(|_| self.shared.connections.connected(peer).is_none())
     }
 
-    async fn probe(&self, address: &PeerAddress) -> Probe {
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         self.shared.dialling().probe(address).await
     }
 
-    fn certificate_ends(&self) -> Option<CertificateEnds> {
+    fn certificate_ends(&self) -> Option<CertificateExpiryTimes> {
         *self.shared.certificate_ends.lock()
     }
 
@@ -332,7 +332,10 @@ impl Transport for QuicTransport {
         shared.admissions.close();
         let endpoint = shared.endpoint.lock().take();
         if let Some(endpoint) = endpoint {
-            endpoint.close(quinn::VarInt::from_u32(Refusal::Closing.code()), Refusal::Closing.name().as_bytes());
+            endpoint.close(
+                quinn::VarInt::from_u32(ConnectionCloseReason::Closing.code()),
+                ConnectionCloseReason::Closing.name().as_bytes(),
+            );
             shared.tasks.end();
             shared.pairing.close();
             if timeout(CLOSE_TIME_MAX, endpoint.wait_idle()).await.is_err() {
@@ -351,32 +354,32 @@ impl Drop for QuicTransport {
     }
 }
 
-struct TransportShared {
+struct SharedTransportState {
     identity: LocalIdentity,
     /// `None` once closed.
     endpoint: Mutex<Option<quinn::Endpoint>>,
     /// The runtime of the endpoint's task.
     runtime: Handle,
-    released: PortReleased,
+    released: PortReleaseSignal,
     local: SocketAddr,
     dials: Mutex<DialConfigs>,
-    certificate_ends: Mutex<Option<CertificateEnds>>,
-    connections: Connections<LinkRoute>,
+    certificate_ends: Mutex<Option<CertificateExpiryTimes>>,
+    connections: Connections<PeerLinkHandle>,
     bulks: BulkInbox,
-    pairing: LanePairing,
+    pairing: LanePairingTable,
     handshakes: HandshakeLimiter,
-    admissions: ClientAdmission,
+    admissions: ClientAdmissionControl,
     refusals: RefusalCounter,
     dialers: Mutex<BTreeMap<NodeId, AbortHandle>>,
     failures: Mutex<BTreeMap<NodeId, ConnectFailure>>,
-    tasks: Tasks,
+    tasks: TransportTasks,
     /// Whether the endpoint has ended by itself.
     is_deaf: watch::Sender<bool>,
     limits: QuicLimits,
     trust: TrustSource,
 }
 
-impl TransportShared {
+impl SharedTransportState {
     /// The endpoint, unless the transport is closed.
     fn endpoint(&self) -> Option<quinn::Endpoint> {
         self.endpoint.lock().clone()
@@ -392,14 +395,14 @@ impl TransportShared {
                 AddressValidation::Claimed
             };
             match self.handshakes.admit(remote, address) {
-                HandshakeAdmission::Begin(permit) => {
+                HandshakeDecision::Begin(permit) => {
                     let greeting = Arc::clone(&self);
                     self.tasks.spawn(async move { greeting.greet(incoming, permit).await });
                 }
                 // A retry fails only for an address already proven.
-                HandshakeAdmission::Prove => drop(incoming.retry()),
-                HandshakeAdmission::Refuse => {
-                    self.refusals.note(Refusal::TooMany, remote, &"handshakes");
+                HandshakeDecision::Prove => drop(incoming.retry()),
+                HandshakeDecision::Refuse => {
+                    self.refusals.note(ConnectionCloseReason::TooMany, remote, &"handshakes");
                     incoming.refuse();
                 }
             }
@@ -423,11 +426,11 @@ impl TransportShared {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) => {
                 return match self.trust.other_secret(&error) {
-                    Some(warning) => self.refusals.note(Refusal::Handshake, remote, &warning),
-                    None => self.refusals.note(Refusal::of_handshake(&error), remote, &error),
+                    Some(warning) => self.refusals.note(ConnectionCloseReason::Handshake, remote, &warning),
+                    None => self.refusals.note(ConnectionCloseReason::of_handshake(&error), remote, &error),
                 };
             }
-            Err(_elapsed) => return self.refusals.note(Refusal::Handshake, remote, &"timed out"),
+            Err(_elapsed) => return self.refusals.note(ConnectionCloseReason::Handshake, remote, &"timed out"),
         };
         let greeted = match protocol(&connection).as_deref() {
             Some(tls::config::PEER_ALPN) => self.greet_peer(&connection, permit).await,
@@ -435,7 +438,7 @@ impl TransportShared {
                 drop(permit);
                 self.admissions.serve(&connection).await
             }
-            _ => Err(Refusal::Handshake),
+            _ => Err(ConnectionCloseReason::Handshake),
         };
         if let Err(refusal) = greeted {
             refusal.close(&connection);
@@ -450,15 +453,15 @@ impl TransportShared {
         self: &Arc<Self>,
         connection: &quinn::Connection,
         permit: HandshakePermit,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ConnectionCloseReason> {
         let time_limit = self.limits.handshake_time_max;
         let half = timeout(time_limit, self.identity.accept(connection.clone()));
-        let half = half.await.map_err(|_elapsed| Refusal::MalformedHello)??;
+        let half = half.await.map_err(|_elapsed| ConnectionCloseReason::MalformedHello)??;
         let Some(mut pair) = self.pairing.meet(half, time_limit).await? else { return Ok(()) };
         let peer = pair.control.hello.peer();
         self.refuse_copy(peer, connection.remote_address()).await.inspect_err(|refusal| pair.close(*refusal))?;
         drop(permit);
-        let opened = self.connections.open(peer, peer.node, pair.route()).map_err(Refusal::from);
+        let opened = self.connections.open(peer, peer.node, pair.route()).map_err(ConnectionCloseReason::from);
         let hellos_sent = match opened {
             Ok(link) => self.send_hellos(&mut pair).await.map(|()| link),
             Err(refusal) => Err(refusal),
@@ -476,7 +479,7 @@ impl TransportShared {
     /// Lets the policy refuse a process that dials from `remote` while another process of its node is connected and responds.
     ///
     /// A process at the node's address, or at the connected process's address, replaces that process without a test.
-    async fn refuse_copy(&self, newcomer: Peer, remote: SocketAddr) -> Result<(), Refusal> {
+    async fn refuse_copy(&self, newcomer: Peer, remote: SocketAddr) -> Result<(), ConnectionCloseReason> {
         let node = newcomer.node;
         if let Some((running, route)) = self.connections.connected(node).zip(self.connections.route(node))
             && running.incarnation == newcomer.incarnation
@@ -490,12 +493,16 @@ impl TransportShared {
             // At most one of the two processes may be told to exit. Their arrival order and addresses prove nothing,
             // since other nodes may see different ones.
             let is_proved = policy.admit(newcomer).is_err();
-            return Err(if is_proved { Refusal::of_identity(reason) } else { Refusal::Settled });
+            return Err(if is_proved {
+                ConnectionCloseReason::of_identity(reason)
+            } else {
+                ConnectionCloseReason::Settled
+            });
         }
         Ok(())
     }
 
-    async fn send_hellos(&self, pair: &mut ConnectionPair) -> Result<(), Refusal> {
+    async fn send_hellos(&self, pair: &mut ConnectionPair) -> Result<(), ConnectionCloseReason> {
         for half in [&mut pair.control, &mut pair.bulk] {
             self.identity.say(&mut half.send, half.hello.lane, half.hello.dial).await?;
         }
@@ -517,7 +524,11 @@ impl TransportShared {
         }
     }
 
-    fn carry(self: &Arc<Self>, link: blockraft_transport::connections::Connection<LinkRoute>, pair: ConnectionPair) {
+    fn carry(
+        self: &Arc<Self>,
+        link: blockraft_transport::connections::Connection<PeerLinkHandle>,
+        pair: ConnectionPair,
+    ) {
         let peer = link.peer();
         self.failures.lock().remove(&peer.node);
         let remote = pair.control.connection.remote_address();
@@ -532,9 +543,9 @@ impl TransportShared {
     }
 }
 
-impl fmt::Debug for TransportShared {
+impl fmt::Debug for SharedTransportState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TransportShared")
+        f.debug_struct("SharedTransportState")
             .field("ourselves", &self.identity)
             .field("local", &self.local)
             .finish_non_exhaustive()
@@ -596,9 +607,9 @@ fn protocol(connection: &quinn::Connection) -> Option<Vec<u8>> {
     connection.handshake_data()?.downcast::<HandshakeData>().ok()?.protocol
 }
 
-fn path(route: &LinkRoute) -> PathStatus {
+fn path(route: &PeerLinkHandle) -> NetworkPathStatus {
     let mtu = route.bulk.connection.stats().path.current_mtu;
-    PathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
+    NetworkPathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
 }
 
 /// How long a close waits for the peers to receive it, and then for the port to be free.

@@ -26,7 +26,7 @@ pub struct Block {
 /// Bytes don't match their expected multihash or CID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum VerifyError {
+pub enum BlockVerifyError {
     /// The bytes hash to another multihash.
     #[error("the block doesn't match its CID: the bytes hash to {found}")]
     Mismatch {
@@ -50,8 +50,8 @@ impl Block {
     ///
     /// # Errors
     ///
-    /// [`VerifyError::Mismatch`] if the bytes have another hash.
-    pub fn verify(multihash: Multihash, bytes: impl Into<Bytes>) -> Result<Self, VerifyError> {
+    /// [`BlockVerifyError::Mismatch`] if the bytes have another hash.
+    pub fn verify(multihash: Multihash, bytes: impl Into<Bytes>) -> Result<Self, BlockVerifyError> {
         let body = ChecksummedBytes::of(bytes.into());
         let found = Multihash::of(multihash.hash_code(), &body.bytes);
         Self::found(found, multihash, body)
@@ -71,7 +71,7 @@ impl Block {
     ///
     /// Returns the result of [`verify`](Self::verify) for each block, in order.
     #[must_use]
-    pub fn verify_many(said: Vec<(Multihash, Bytes)>) -> Vec<Result<Self, VerifyError>> {
+    pub fn verify_many(said: Vec<(Multihash, Bytes)>) -> Vec<Result<Self, BlockVerifyError>> {
         let said: Vec<(Multihash, ChecksummedBytes)> =
             said.into_iter().map(|(multihash, bytes)| (multihash, ChecksummedBytes::of(bytes))).collect();
         let is_usual = |said: &&(Multihash, ChecksummedBytes)| said.0.hash_code() == HashCode::Sha2_256;
@@ -87,9 +87,9 @@ impl Block {
         said.into_iter().map(verify).collect()
     }
 
-    fn found(found: Multihash, multihash: Multihash, body: ChecksummedBytes) -> Result<Self, VerifyError> {
+    fn found(found: Multihash, multihash: Multihash, body: ChecksummedBytes) -> Result<Self, BlockVerifyError> {
         if found != multihash {
-            return Err(VerifyError::Mismatch { found });
+            return Err(BlockVerifyError::Mismatch { found });
         }
         let ChecksummedBytes { bytes, checksum } = body;
         Ok(Self { multihash, bytes, checksum })
@@ -102,13 +102,13 @@ impl Block {
     ///
     /// # Errors
     ///
-    /// [`VerifyError`] if the bytes don't match.
-    pub fn for_cid(cid: &Cid, bytes: impl Into<Bytes>) -> Result<Self, VerifyError> {
+    /// [`BlockVerifyError`] if the bytes don't match.
+    pub fn for_cid(cid: &Cid, bytes: impl Into<Bytes>) -> Result<Self, BlockVerifyError> {
         let bytes = bytes.into();
         match cid.target() {
             CidTarget::Stored(multihash) => Self::verify(*multihash, bytes),
             CidTarget::Inline(inline) if *inline == bytes => Ok(Self::hash(HashCode::default(), bytes)),
-            CidTarget::Inline(_) => Err(VerifyError::InlineMismatch),
+            CidTarget::Inline(_) => Err(BlockVerifyError::InlineMismatch),
         }
     }
 

@@ -83,7 +83,7 @@ pub enum ParseCidError {
 /// The error for a CIDv0 of a multihash that isn't sha2-256.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a CIDv0 must use sha2-256, not {hash}")]
-pub struct NoV0 {
+pub struct NotCidV0Error {
     /// The hash function that was given.
     pub hash: HashCode,
 }
@@ -107,11 +107,11 @@ impl Cid {
     ///
     /// # Errors
     ///
-    /// [`NoV0`] unless the multihash is sha2-256.
-    pub fn v0(multihash: Multihash) -> Result<Self, NoV0> {
+    /// [`NotCidV0Error`] unless the multihash is sha2-256.
+    pub fn v0(multihash: Multihash) -> Result<Self, NotCidV0Error> {
         match multihash.hash_code() {
             HashCode::Sha2_256 => Ok(Self::v0_unchecked(multihash)),
-            hash => Err(NoV0 { hash }),
+            hash => Err(NotCidV0Error { hash }),
         }
     }
 

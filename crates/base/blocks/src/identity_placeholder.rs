@@ -11,14 +11,14 @@ use crate::hash::HashCode;
 /// The block and the marked codec for an identity CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct IdentityPlaceholder {
+pub struct IdentityCidPlaceholder {
     /// The bytes inside the CID.
     pub block: Block,
     /// The codec of the CID, with the placeholder bit set.
     pub codec: Codec,
 }
 
-impl IdentityPlaceholder {
+impl IdentityCidPlaceholder {
     /// The placeholder for an identity CID; `None` for other CIDs.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {

@@ -10,7 +10,7 @@ use crate::sha256::{self, Digest};
 /// A hash or checksum gives wrong results on this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{function} self-test on {bytes} bytes failed: test this machine's CPU and memory, or use another machine")]
-pub struct WrongAnswer {
+pub struct HashSelfTestError {
     function: &'static str,
     bytes: usize,
 }
@@ -22,20 +22,20 @@ pub struct WrongAnswer {
 ///
 /// # Errors
 ///
-/// [`WrongAnswer`] names the function and the length.
-pub fn check() -> Result<(), WrongAnswer> {
+/// [`HashSelfTestError`] names the function and the length.
+pub fn check() -> Result<(), HashSelfTestError> {
     compare(crc_fast::crc32_iscsi, sha256::of_many)
 }
 
-fn compare(checksum: fn(&[u8]) -> u32, hash: fn(&[&[u8]]) -> Vec<Digest>) -> Result<(), WrongAnswer> {
+fn compare(checksum: fn(&[u8]) -> u32, hash: fn(&[&[u8]]) -> Vec<Digest>) -> Result<(), HashSelfTestError> {
     for (bytes, known_checksum, known_digest) in ANSWERS {
         let message: Vec<u8> = (0..251).cycle().take(bytes).collect();
         if checksum(&message) != known_checksum {
-            return Err(WrongAnswer { function: "CRC32C", bytes });
+            return Err(HashSelfTestError { function: "CRC32C", bytes });
         }
         let is_known = |digest: &Digest| multibase::Base::Base16Lower.encode(digest) == known_digest;
         if ![1, GROUP / 2, GROUP].into_iter().all(|count| hash(&vec![message.as_slice(); count]).iter().all(is_known)) {
-            return Err(WrongAnswer { function: "SHA-256", bytes });
+            return Err(HashSelfTestError { function: "SHA-256", bytes });
         }
     }
     Ok(())
@@ -53,7 +53,7 @@ const GROUP: usize = 16;
 
 #[cfg(test)]
 mod tests {
-    use super::{GROUP, WrongAnswer, check, compare, sha256};
+    use super::{GROUP, HashSelfTestError, check, compare, sha256};
 
     #[test]
     fn this_machine_knows_the_answers() {
@@ -63,12 +63,12 @@ mod tests {
     #[test]
     fn a_wrong_checksum_of_long_messages_and_a_wrong_lane_are_noticed() {
         let checksum = |bytes: &[u8]| crc_fast::crc32_iscsi(bytes) ^ u32::from(bytes.len() > 256);
-        assert_eq!(compare(checksum, sha256::of_many), Err(WrongAnswer { function: "CRC32C", bytes: 5_000 }));
+        assert_eq!(compare(checksum, sha256::of_many), Err(HashSelfTestError { function: "CRC32C", bytes: 5_000 }));
         let hash = |messages: &[&[u8]]| {
             let mut digests = sha256::of_many(messages);
             digests.iter_mut().skip(GROUP - 1).for_each(|digest| digest[0] ^= 1);
             digests
         };
-        assert_eq!(compare(crc_fast::crc32_iscsi, hash), Err(WrongAnswer { function: "SHA-256", bytes: 3 }));
+        assert_eq!(compare(crc_fast::crc32_iscsi, hash), Err(HashSelfTestError { function: "SHA-256", bytes: 3 }));
     }
 }

@@ -6,9 +6,9 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_blocks::kubo_layout::sharding::{DEFAULT_SHARDING, Sharding};
+//! use blockraft_blocks::kubo_layout::sharding::{DEFAULT_SHARDING, ShardingScheme};
 //!
-//! let sharding = Sharding::parse(DEFAULT_SHARDING).ok_or("unknown shard function")?;
+//! let sharding = ShardingScheme::parse(DEFAULT_SHARDING).ok_or("unknown shard function")?;
 //! let empty_directory = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse()?;
 //! assert_eq!(sharding.place(&empty_directory).shard, "X3");
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -26,7 +26,7 @@ pub struct BlockTooLarge {
 /// A configured limit outside of 1 to [`BLOCK_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the block limit must be 1 to {BLOCK_BYTES_MAX} bytes, not {bytes}")]
-pub struct LimitOutOfRange {
+pub struct BlockLimitRangeError {
     /// The limit that was asked for, in bytes.
     pub bytes: u64,
 }
@@ -36,10 +36,10 @@ impl BlockLimits {
     ///
     /// # Errors
     ///
-    /// [`LimitOutOfRange`] unless it is 1 to [`BLOCK_BYTES_MAX`].
-    pub const fn new(block_bytes_max: u64) -> Result<Self, LimitOutOfRange> {
+    /// [`BlockLimitRangeError`] unless it is 1 to [`BLOCK_BYTES_MAX`].
+    pub const fn new(block_bytes_max: u64) -> Result<Self, BlockLimitRangeError> {
         if block_bytes_max == 0 || block_bytes_max > BLOCK_BYTES_MAX as u64 {
-            return Err(LimitOutOfRange { bytes: block_bytes_max });
+            return Err(BlockLimitRangeError { bytes: block_bytes_max });
         }
         Ok(Self { block_bytes_max: block_bytes_max as u32 })
     }

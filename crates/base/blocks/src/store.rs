@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use thiserror::Error;
 
-use crate::block::{Block, VerifyError};
+use crate::block::{Block, BlockVerifyError};
 use crate::limits::BlockTooLarge;
 use crate::multihash::Multihash;
 use crate::vouched::VouchedBlock;
@@ -314,7 +314,7 @@ pub enum WriteError {
     TooLarge(#[from] BlockTooLarge),
     /// Don't try again: [vouched](crate::VouchedBlock) bytes don't hash to the multihash of their block.
     #[error("the bytes don't match the block's hash")]
-    Mismatch(#[from] VerifyError),
+    Mismatch(#[from] BlockVerifyError),
     /// Stop using the store: a write or sync failed. The outcome of the call is unknown.
     #[error("could not {attempt}")]
     Failed {

@@ -74,8 +74,8 @@ pub trait StoreFactory: Send + Sync {
     /// Damages the stored bytes of a block without the store's knowledge, and returns whether the factory supports it.
     ///
     /// If not, the checks of damage are skipped.
-    async fn damage(&self, _place: &Self::Place, _multihash: &Multihash) -> Damage {
-        Damage::Unsupported
+    async fn damage(&self, _place: &Self::Place, _multihash: &Multihash) -> DamageInjectionOutcome {
+        DamageInjectionOutcome::Unsupported
     }
 
     /// Creates a location with a capacity between 64 KiB and 32 MiB, for the out-of-space checks; `None` skips those
@@ -96,7 +96,7 @@ pub enum Persistence {
 
 /// Whether [`StoreFactory::damage`] damaged the block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Damage {
+pub enum DamageInjectionOutcome {
     /// The block's bytes are wrong now.
     Done,
     /// The factory can't damage blocks.
@@ -109,7 +109,7 @@ pub type OpenFailure = Box<dyn StdError + Send + Sync>;
 /// A guarantee of [`BlockStore`] that the store under test broke.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{check}: {found}")]
-pub struct Violation {
+pub struct StoreContractViolation {
     /// The claim that was checked.
     pub check: &'static str,
     /// The observed behaviour.
@@ -120,9 +120,9 @@ pub struct Violation {
 ///
 /// # Errors
 ///
-/// The first [`Violation`].
-pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
-    let name = |check| move |CheckFailure(found)| Violation { check, found };
+/// The first [`StoreContractViolation`].
+pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), StoreContractViolation> {
+    let name = |check| move |CheckFailure(found)| StoreContractViolation { check, found };
     blocks_of_every_hash_come_back(factory).await.map_err(name("blocks of every hash function can be read back"))?;
     nothing_is_there_before_it_was_put(factory).await.map_err(name("a block is absent until it is put"))?;
     a_deleted_block_is_gone(factory).await.map_err(name("a deleted block is gone"))?;
@@ -393,7 +393,7 @@ async fn damage_is_told_and_repaired<F: StoreFactory>(factory: &F) -> CheckResul
     let blocks: Vec<Block> = (0..5).map(numbered).collect();
     store.put_many(&blocks).await?;
     let damaged = numbered(2);
-    if factory.damage(&place, damaged.multihash()).await == Damage::Unsupported {
+    if factory.damage(&place, damaged.multihash()).await == DamageInjectionOutcome::Unsupported {
         return Ok(());
     }
     same("get", store.get(*damaged.multihash()).await?, Lookup::Damaged)?;
@@ -427,7 +427,7 @@ async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> CheckRe
         let expected = Some((block.bytes().clone(), block.checksum()));
         same("is_intact", vouched.is_intact(name).await?, true)?;
         same("get_vouched", seen(vouched.get_vouched(name).await?), expected)?;
-        if length > 0 && factory.damage(&place, &name).await == Damage::Done {
+        if length > 0 && factory.damage(&place, &name).await == DamageInjectionOutcome::Done {
             same("is_intact of a damaged block", vouched.is_intact(name).await?, false)?;
             same("get_vouched of a damaged block", seen(vouched.get_vouched(name).await?), None)?;
         }

@@ -5,7 +5,7 @@ use core::fmt;
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::block::{Block, VerifyError};
+use crate::block::{Block, BlockVerifyError};
 use crate::multihash::Multihash;
 
 /// A block that a trusted member has hashed.
@@ -95,8 +95,8 @@ impl VouchedBlock {
     ///
     /// # Errors
     ///
-    /// [`VerifyError::Mismatch`] if the trusted member was wrong.
-    pub fn verify(self) -> Result<Block, VerifyError> {
+    /// [`BlockVerifyError::Mismatch`] if the trusted member was wrong.
+    pub fn verify(self) -> Result<Block, BlockVerifyError> {
         match self.0 {
             BlockOrigin::Hashed(block) => Ok(block),
             BlockOrigin::Received { multihash, bytes, .. } => Block::verify(multihash, bytes),

@@ -6,15 +6,15 @@
 use std::fmt::{self, Display};
 
 /// Displays `text` with escapes such as `\n` and `\u{202e}` for hidden characters, and for spaces at either end.
-pub const fn escaped<T: Display>(text: T) -> Escaped<T> {
-    Escaped(text)
+pub const fn escaped<T: Display>(text: T) -> EscapedDisplay<T> {
+    EscapedDisplay(text)
 }
 
 /// A value that is displayed escaped; made by [`escaped`].
 #[derive(Clone, Copy, Debug)]
-pub struct Escaped<T>(T);
+pub struct EscapedDisplay<T>(T);
 
-impl<T: Display> Display for Escaped<T> {
+impl<T: Display> Display for EscapedDisplay<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = self.0.to_string();
         let (front, rest) = text.split_at(text.len() - text.trim_start().len());

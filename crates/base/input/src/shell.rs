@@ -18,11 +18,11 @@ use crate::escape::replace_hidden;
 #[must_use]
 pub struct ShellCommand {
     start: Option<&'static str>,
-    arguments: Vec<Argument>,
+    arguments: Vec<ShellArgument>,
 }
 
 #[derive(Clone, Debug)]
-enum Argument {
+enum ShellArgument {
     /// An option with its value, as it is printed.
     Option(String),
     /// A positional argument, not yet quoted.
@@ -42,7 +42,7 @@ impl ShellCommand {
 
     /// Appends an option that has no value.
     pub fn flag(mut self, name: &'static str) -> Self {
-        self.arguments.push(Argument::Option(name.to_owned()));
+        self.arguments.push(ShellArgument::Option(name.to_owned()));
         self
     }
 
@@ -50,13 +50,13 @@ impl ShellCommand {
     pub fn option(mut self, name: &'static str, value: impl Display) -> Self {
         let value = value.to_string();
         let separator = if value.starts_with('-') { '=' } else { ' ' };
-        self.arguments.push(Argument::Option(format!("{name}{separator}{}", word(value))));
+        self.arguments.push(ShellArgument::Option(format!("{name}{separator}{}", word(value))));
         self
     }
 
     /// Appends a positional argument. If one has a leading dash, all are printed last, after `--`.
     pub fn operand(mut self, value: impl Display) -> Self {
-        self.arguments.push(Argument::Operand(value.to_string()));
+        self.arguments.push(ShellArgument::Operand(value.to_string()));
         self
     }
 }
@@ -64,15 +64,15 @@ impl ShellCommand {
 impl Display for ShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let looks_like_option =
-            |argument: &Argument| matches!(argument, Argument::Operand(text) if text.starts_with('-'));
+            |argument: &ShellArgument| matches!(argument, ShellArgument::Operand(text) if text.starts_with('-'));
         let needs_separator = self.arguments.iter().any(looks_like_option);
         let mut words = Vec::from_iter(self.start.map(str::to_owned));
         let mut separated = Vec::from_iter(needs_separator.then(|| "--".to_owned()));
         for argument in &self.arguments {
             match argument {
-                Argument::Option(text) => words.push(text.clone()),
-                Argument::Operand(text) if needs_separator => separated.push(word(text)),
-                Argument::Operand(text) => words.push(word(text)),
+                ShellArgument::Option(text) => words.push(text.clone()),
+                ShellArgument::Operand(text) if needs_separator => separated.push(word(text)),
+                ShellArgument::Operand(text) => words.push(word(text)),
             }
         }
         f.write_str(&[words, separated].concat().join(" "))

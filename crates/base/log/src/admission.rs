@@ -2,22 +2,22 @@
 
 use blockraft_types::LogIndex;
 
-use crate::batch::Batch;
-use crate::state::{Anchor, InvalidChange, LogState};
+use crate::batch::LogWriteBatch;
+use crate::state::{Anchor, InvalidLogChange, LogState};
 
 /// The state of a group's log after the admitted batches are written.
 ///
 /// A store creates this from the group's current state, admits the batches in order, writes them, and only then keeps
 /// [`into_state`](Self::into_state). If the store doesn't get that far, it drops this value, and the log is unchanged.
 #[derive(Debug)]
-pub struct BatchAdmission {
+pub struct BatchValidator {
     state: LogState,
     /// The entries admitted and not truncated again, in order: the store can't look them up yet.
     fresh: Vec<Anchor>,
     truncated_from: Option<LogIndex>,
 }
 
-impl BatchAdmission {
+impl BatchValidator {
     /// Begins with the group's current state.
     #[must_use]
     pub const fn new(state: LogState) -> Self {
@@ -34,9 +34,9 @@ impl BatchAdmission {
     /// partly updated and must be dropped.
     pub fn admit<E>(
         &mut self,
-        batch: &Batch,
+        batch: &LogWriteBatch,
         stored: impl FnOnce(LogIndex) -> Result<Anchor, E>,
-    ) -> Result<Result<(), InvalidChange>, E> {
+    ) -> Result<Result<(), InvalidLogChange>, E> {
         let truncation = match batch.truncate_from.map(|from| self.state.last_index_before(from)) {
             None | Some(Ok(None)) => None,
             Some(Ok(Some(index))) => Some(index),
@@ -55,7 +55,7 @@ impl BatchAdmission {
         Ok(self.admit_rest(batch))
     }
 
-    fn admit_rest(&mut self, batch: &Batch) -> Result<(), InvalidChange> {
+    fn admit_rest(&mut self, batch: &LogWriteBatch) -> Result<(), InvalidLogChange> {
         if let Some(hard_state) = batch.hard_state {
             self.state.set_hard_state(hard_state)?;
         }

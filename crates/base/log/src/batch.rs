@@ -6,7 +6,7 @@ use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistTicket};
 ///
 /// The truncation takes effect before the entries.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Batch {
+pub struct LogWriteBatch {
     /// Identifies the group, and is exchanged for a receipt once the batch is durable.
     pub ticket: PersistTicket,
     /// The new hard state, if changed.
@@ -18,7 +18,7 @@ pub struct Batch {
     pub entries: Vec<Entry>,
 }
 
-impl Batch {
+impl LogWriteBatch {
     /// A batch without changes, to be filled in.
     pub const fn new(ticket: PersistTicket) -> Self {
         Self { ticket, hard_state: None, truncate_from: None, entries: Vec::new() }

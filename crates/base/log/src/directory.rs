@@ -27,10 +27,10 @@ mod volume;
 mod watermark;
 
 pub use crate::directory::{
-    engine::Engine,
-    format::{OpenRefusal, open_format, raise_format},
+    engine::DirectoryLogEngine,
+    format::{OpenDirectoryError, open_format, raise_format},
     locked::{Directory, ReconcileFn},
     migration::open_or_migrate,
-    volume::{Volume, VolumeFile},
-    watermark::{SyncUrgency, Watermark},
+    volume::{LogFileHandle, LogFileSystem},
+    watermark::{WatermarkSyncMode, WriteCountWatermark},
 };

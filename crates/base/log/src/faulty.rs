@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_types::{Entry, GroupId, LogIndex, PersistReceipt};
 use parking_lot::{Condvar, Mutex};
 
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::cause::Cause;
 use crate::reader::{LogReader, ReadError};
 use crate::rng::SeededRng;
@@ -37,12 +37,12 @@ pub struct FailingWrite {
     /// Counted from 1 since the log was wrapped: persists, compactions, resets and new groups alike.
     pub nth: u64,
     /// The part that reached the disk although the call failed. The caller can't know.
-    pub reached: PersistedPart,
+    pub reached: PersistedWritePart,
 }
 
 /// The part of a failed write that reached the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum PersistedPart {
+pub enum PersistedWritePart {
     /// No part.
     Nothing,
     /// The whole write: only the acknowledgement is missing.
@@ -52,7 +52,7 @@ pub enum PersistedPart {
 /// Keeps every write of a [`FaultyLog`] waiting until dropped.
 #[derive(Debug)]
 #[must_use = "the stall ends when this is dropped"]
-pub struct StallGuard {
+pub struct WriteStallGuard {
     shared: Arc<FaultState>,
 }
 
@@ -100,7 +100,7 @@ impl<L: LogStore> FaultyLog<L> {
     }
 
     /// Counts a write, waits while writes are stalled, and returns the failure, if the write fails.
-    fn next_write(&self) -> Option<(PersistedPart, Cause)> {
+    fn next_write(&self) -> Option<(PersistedWritePart, Cause)> {
         let failing = self.faults.shared.pass()?;
         self.poisoned.store(true, Ordering::Release);
         Some((failing.reached, Box::new(InjectedError { nth: failing.nth })))
@@ -119,7 +119,7 @@ impl LogFaults {
     pub fn from_seed(seed: u64, writes_max: u64) -> Self {
         let mut rng = SeededRng::new(seed);
         let nth = 1 + rng.below(writes_max.max(1));
-        let reached = if rng.one_in(2) { PersistedPart::Nothing } else { PersistedPart::Everything };
+        let reached = if rng.one_in(2) { PersistedWritePart::Nothing } else { PersistedWritePart::Everything };
         let faults = Self::default();
         faults.fail(FailingWrite { nth, reached });
         faults
@@ -148,13 +148,13 @@ impl LogFaults {
     }
 
     /// Stalls all new writes until the returned guard and all other guards are dropped.
-    pub fn stall(&self) -> StallGuard {
+    pub fn stall(&self) -> WriteStallGuard {
         self.shared.switches.lock().stalls += 1;
-        StallGuard { shared: Arc::clone(&self.shared) }
+        WriteStallGuard { shared: Arc::clone(&self.shared) }
     }
 }
 
-impl Drop for StallGuard {
+impl Drop for WriteStallGuard {
     fn drop(&mut self) {
         self.shared.switches.lock().stalls -= 1;
         self.shared.moved.notify_all();
@@ -182,8 +182,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(CreateGroupError::Poisoned)?;
         match self.next_write() {
             None => self.inner.create_group(group, anchor),
-            Some((PersistedPart::Nothing, source)) => Err(CreateGroupError::Failed { group, source }),
-            Some((PersistedPart::Everything, source)) => {
+            Some((PersistedWritePart::Nothing, source)) => Err(CreateGroupError::Failed { group, source }),
+            Some((PersistedWritePart::Everything, source)) => {
                 self.inner.create_group(group, anchor)?;
                 Err(CreateGroupError::Failed { group, source })
             }
@@ -195,15 +195,15 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.inner.load(group)
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         self.alive(PersistError::Poisoned)?;
         if batches.is_empty() {
             return Ok(Vec::new());
         }
         match self.next_write() {
             None => self.inner.persist(batches),
-            Some((PersistedPart::Nothing, source)) => Err(PersistError::Failed { source }),
-            Some((PersistedPart::Everything, source)) => {
+            Some((PersistedWritePart::Nothing, source)) => Err(PersistError::Failed { source }),
+            Some((PersistedWritePart::Everything, source)) => {
                 self.inner.persist(batches)?;
                 Err(PersistError::Failed { source })
             }
@@ -214,8 +214,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(CompactError::Poisoned)?;
         match self.next_write() {
             None => self.inner.compact(group, through),
-            Some((PersistedPart::Nothing, source)) => Err(CompactError::Failed { group, source }),
-            Some((PersistedPart::Everything, source)) => {
+            Some((PersistedWritePart::Nothing, source)) => Err(CompactError::Failed { group, source }),
+            Some((PersistedWritePart::Everything, source)) => {
                 self.inner.compact(group, through)?;
                 Err(CompactError::Failed { group, source })
             }
@@ -226,8 +226,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(ResetError::Poisoned)?;
         match self.next_write() {
             None => self.inner.reset(group, anchor),
-            Some((PersistedPart::Nothing, source)) => Err(ResetError::Failed { group, source }),
-            Some((PersistedPart::Everything, source)) => {
+            Some((PersistedWritePart::Nothing, source)) => Err(ResetError::Failed { group, source }),
+            Some((PersistedWritePart::Everything, source)) => {
                 self.inner.reset(group, anchor)?;
                 Err(ResetError::Failed { group, source })
             }

@@ -1,7 +1,7 @@
 //! The interface of a durable Raft log.
 //!
 //! A log stores a Raft member's persistent state: its term, vote and entries. The crate provides the [`LogStore`]
-//! trait, its types ([`Batch`], [`Anchor`], [`LogState`]), an in-memory log ([`MemoryDisk`]), a fault-injecting wrapper
+//! trait, its types ([`LogWriteBatch`], [`Anchor`], [`LogState`]), an in-memory log ([`MemoryDisk`]), a fault-injecting wrapper
 //! ([`FaultyLog`]) and a conformance [suite].
 //!
 //! A log treats entry bodies as opaque bytes, and doesn't track the leader or peers.
@@ -14,9 +14,9 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_log::{Anchor, Batch, LogStore, MemoryDisk};
-//! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, LogIndex};
-//! use blockraft_types::{NodeId, PersistNumber, PersistTicket, Position, Term};
+//! use blockraft_log::{Anchor, LogWriteBatch, LogStore, MemoryDisk};
+//! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryMetadata, EntryKind, GroupId, HardState, LogIndex};
+//! use blockraft_types::{NodeId, PersistBatchNumber, PersistTicket, Position, Term};
 //!
 //! let group = GroupId(0);
 //! let birth = Anchor { position: Position::ZERO, chain: ChainDigest::from_bytes([7; 16]) };
@@ -25,15 +25,15 @@
 //! log.create_group(group, birth)?;
 //!
 //! let position = Position { term: Term(1), index: LogIndex(1) };
-//! let head = EntryHead::chained(birth.chain, position, EntryKind::Command, 3, BodyDigest::of(b"put"));
-//! let batch = Batch {
-//!     ticket: PersistTicket::new(group, PersistNumber(1)),
+//! let head = EntryMetadata::chained(birth.chain, position, EntryKind::Command, 3, BodyDigest::of(b"put"));
+//! let batch = LogWriteBatch {
+//!     ticket: PersistTicket::new(group, PersistBatchNumber(1)),
 //!     hard_state: Some(HardState { term: Term(1), voted_for: Some(NodeId(1)) }),
 //!     truncate_from: None,
 //!     entries: vec![Entry { head, body: "put".into() }],
 //! };
 //! let receipts = log.persist(vec![batch])?;
-//! assert_eq!(receipts[0].number(), PersistNumber(1));
+//! assert_eq!(receipts[0].number(), PersistBatchNumber(1));
 //!
 //! disk.cut_power();
 //! let log = disk.open();
@@ -51,7 +51,7 @@
 //!
 //! # Errors
 //!
-//! Each operation has its own error enum. `InvalidChange`, `UnknownGroup`, `Exists` and `BeyondEnd` indicate bugs in the
+//! Each operation has its own error enum. `InvalidLogChange`, `UnknownGroup`, `Exists` and `BeyondEnd` indicate bugs in the
 //! caller and leave the log unchanged. `Damaged` means that the log needs repair from a peer. `Failed` and `Poisoned`
 //! are fatal.
 //!
@@ -72,13 +72,13 @@ pub mod state;
 pub mod store;
 pub mod suite;
 
-pub use admission::BatchAdmission;
-pub use batch::Batch;
-pub use cause::{Cause, Damage};
-pub use faulty::{FailingWrite, FaultyLog, LogFaults, PersistedPart, StallGuard};
+pub use admission::BatchValidator;
+pub use batch::LogWriteBatch;
+pub use cause::{Cause, DataDamageError};
+pub use faulty::{FailingWrite, FaultyLog, LogFaults, PersistedWritePart, WriteStallGuard};
 pub use memory::{MemoryDisk, MemoryLog, SyncBehavior};
 pub use reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
-pub use state::{Anchor, InvalidChange, LogState};
+pub use state::{Anchor, InvalidLogChange, LogState};
 pub use store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
 #[cfg(test)]

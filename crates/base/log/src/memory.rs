@@ -8,8 +8,8 @@ use std::sync::Arc;
 use blockraft_types::{Entry, GroupId, LogIndex, PersistReceipt};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::admission::BatchAdmission;
-use crate::batch::Batch;
+use crate::admission::BatchValidator;
+use crate::batch::LogWriteBatch;
 use crate::reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use crate::state::{Anchor, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
@@ -76,7 +76,7 @@ struct GroupLog {
 }
 
 /// The power was cut, or another log was opened on the same disk.
-struct DiskDetached;
+struct DiskDetachedError;
 
 impl MemoryDisk {
     /// An empty disk.
@@ -183,7 +183,7 @@ impl LogStore for MemoryLog {
     }
 
     fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
-        let mut contents = self.view.live().map_err(|DiskDetached| CreateGroupError::Poisoned)?;
+        let mut contents = self.view.live().map_err(|DiskDetachedError| CreateGroupError::Poisoned)?;
         if contents.groups.contains_key(&group) {
             return Err(CreateGroupError::Exists { group });
         }
@@ -195,12 +195,12 @@ impl LogStore for MemoryLog {
     }
 
     fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
-        let contents = self.view.live().map_err(|DiskDetached| LoadError::Poisoned)?;
+        let contents = self.view.live().map_err(|DiskDetachedError| LoadError::Poisoned)?;
         Ok(contents.groups.get(&group).map(|log| log.state.clone()))
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
-        let mut contents = self.view.live().map_err(|DiskDetached| PersistError::Poisoned)?;
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
+        let mut contents = self.view.live().map_err(|DiskDetachedError| PersistError::Poisoned)?;
         if batches.is_empty() {
             return Ok(Vec::new());
         }
@@ -223,7 +223,7 @@ impl LogStore for MemoryLog {
     }
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
-        let mut contents = self.view.live().map_err(|DiskDetached| CompactError::Poisoned)?;
+        let mut contents = self.view.live().map_err(|DiskDetachedError| CompactError::Poisoned)?;
         let log = contents.groups.get_mut(&group).ok_or(CompactError::UnknownGroup { group })?;
         let anchor = log.state.anchor;
         let last = log.state.last.position;
@@ -246,7 +246,7 @@ impl LogStore for MemoryLog {
     }
 
     fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
-        let mut contents = self.view.live().map_err(|DiskDetached| ResetError::Poisoned)?;
+        let mut contents = self.view.live().map_err(|DiskDetachedError| ResetError::Poisoned)?;
         let log = contents.groups.get_mut(&group).ok_or(ResetError::UnknownGroup { group })?;
         log.entries.clear();
         log.damaged.clear();
@@ -273,7 +273,7 @@ impl LogReader for DiskHandle {
         last: LogIndex,
         bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
-        let contents = self.live().map_err(|DiskDetached| ReadError::Poisoned)?;
+        let contents = self.live().map_err(|DiskDetachedError| ReadError::Poisoned)?;
         let log = contents.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = log.state.anchor.position;
         if first <= anchor.index {
@@ -299,9 +299,9 @@ impl LogReader for DiskHandle {
 }
 
 impl DiskHandle {
-    fn live(&self) -> Result<MutexGuard<'_, DiskContents>, DiskDetached> {
+    fn live(&self) -> Result<MutexGuard<'_, DiskContents>, DiskDetachedError> {
         let contents = self.contents.lock();
-        if contents.opening == self.opening { Ok(contents) } else { Err(DiskDetached) }
+        if contents.opening == self.opening { Ok(contents) } else { Err(DiskDetachedError) }
     }
 }
 
@@ -352,13 +352,13 @@ impl GroupLog {
 /// The state of each group after writing `batches`, or why the batches are refused.
 fn admitted(
     groups: &BTreeMap<GroupId, GroupLog>,
-    batches: &[Batch],
+    batches: &[LogWriteBatch],
 ) -> Result<BTreeMap<GroupId, LogState>, PersistError> {
-    let mut admissions = BTreeMap::<GroupId, BatchAdmission>::new();
+    let mut admissions = BTreeMap::<GroupId, BatchValidator>::new();
     for batch in batches {
         let group = batch.group();
         let log = groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-        let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(log.state.clone()));
+        let admission = admissions.entry(group).or_insert_with(|| BatchValidator::new(log.state.clone()));
         let Ok(verdict) = admission.admit(batch, |index| Ok::<_, Infallible>(log.anchor_at(index)));
         verdict.map_err(|source| PersistError::Misfit { group, source })?;
     }

@@ -3,7 +3,7 @@
 //! Every store keeps a state for each group and checks each change against the state before writing, so that all stores
 //! refuse the same invalid changes with the same errors.
 
-use blockraft_types::{ChainDigest, Entry, EntryKind, HardState, LogIndex, LostTail, Membership, Position, Term};
+use blockraft_types::{ChainDigest, Entry, EntryKind, HardState, LogIndex, LostLogTail, Membership, Position, Term};
 use thiserror::Error;
 
 /// A position in a log together with the chain digest there: enough to verify the following entries.
@@ -34,7 +34,7 @@ pub struct LogState {
     pub memberships: Vec<(Position, Membership)>,
     /// The durable entries that were lost from the end of the log, if the log hasn't recovered them yet. This is kept
     /// across restarts until it has.
-    pub lost_tail: Option<LostTail>,
+    pub lost_tail: Option<LostLogTail>,
 }
 
 /// A change that doesn't fit the log.
@@ -42,7 +42,7 @@ pub struct LogState {
 /// The caller has a bug; the log is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum InvalidChange {
+pub enum InvalidLogChange {
     /// The hard state would regress: a lower term, or a different vote in the same term.
     #[error("hard state {next:?} can't follow {current:?}")]
     HardStateRegressed {
@@ -118,7 +118,7 @@ impl LogState {
     /// Records that durable entries up to `index`, at least, are lost, but not the hard state.
     pub fn lose_tail(&mut self, index: LogIndex) {
         let before = self.lost_tail.map_or(LogIndex::ZERO, |lost| lost.index);
-        self.lost_tail = Some(LostTail { term: self.hard_state.term, index: index.max(before) });
+        self.lost_tail = Some(LostLogTail { term: self.hard_state.term, index: index.max(before) });
     }
 
     fn make_good(&mut self, term: Term) {
@@ -129,13 +129,13 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`InvalidChange::HardStateRegressed`] if the term decreases or the vote of a term changes.
-    pub fn set_hard_state(&mut self, next: HardState) -> Result<(), InvalidChange> {
+    /// [`InvalidLogChange::HardStateRegressed`] if the term decreases or the vote of a term changes.
+    pub fn set_hard_state(&mut self, next: HardState) -> Result<(), InvalidLogChange> {
         let current = self.hard_state;
         let same_term = current.term == next.term;
         let vote_kept = current.voted_for.is_none() || current.voted_for == next.voted_for;
         if next.term < current.term || (same_term && !vote_kept) {
-            return Err(InvalidChange::HardStateRegressed { current, next });
+            return Err(InvalidLogChange::HardStateRegressed { current, next });
         }
         self.hard_state = next;
         Ok(())
@@ -147,10 +147,10 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`InvalidChange::TruncatesCompacted`].
-    pub fn last_index_before(&self, from: LogIndex) -> Result<Option<LogIndex>, InvalidChange> {
+    /// [`InvalidLogChange::TruncatesCompacted`].
+    pub fn last_index_before(&self, from: LogIndex) -> Result<Option<LogIndex>, InvalidLogChange> {
         if from <= self.anchor.position.index {
-            return Err(InvalidChange::TruncatesCompacted { from, anchor: self.anchor.position });
+            return Err(InvalidLogChange::TruncatesCompacted { from, anchor: self.anchor.position });
         }
         Ok(self.holds(from).then(|| from.previous()))
     }
@@ -172,20 +172,20 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`InvalidChange::OutOfOrder`], [`InvalidChange::BreaksChain`] and [`InvalidChange::ForeignBody`].
-    pub fn append(&mut self, entry: &Entry) -> Result<(), InvalidChange> {
+    /// [`InvalidLogChange::OutOfOrder`], [`InvalidLogChange::BreaksChain`] and [`InvalidLogChange::ForeignBody`].
+    pub fn append(&mut self, entry: &Entry) -> Result<(), InvalidLogChange> {
         let head = &entry.head;
         let position = head.position;
         let last = self.last.position;
         let in_order = last.index < position.index && position.index == last.index.next() && last.term <= position.term;
         if !in_order {
-            return Err(InvalidChange::OutOfOrder { position, last });
+            return Err(InvalidLogChange::OutOfOrder { position, last });
         }
         if !head.follows(self.last.chain) {
-            return Err(InvalidChange::BreaksChain { position, last });
+            return Err(InvalidLogChange::BreaksChain { position, last });
         }
         if !entry.body_matches_head() {
-            return Err(InvalidChange::ForeignBody { position });
+            return Err(InvalidLogChange::ForeignBody { position });
         }
         if self.terms.last().is_none_or(|first| first.term < position.term) {
             self.terms.push(position);

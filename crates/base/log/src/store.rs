@@ -6,10 +6,10 @@ use std::sync::Arc;
 use blockraft_types::{GroupId, LogIndex, PersistReceipt, Position};
 use thiserror::Error;
 
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::cause::Cause;
 use crate::reader::LogReader;
-use crate::state::{Anchor, InvalidChange, LogState};
+use crate::state::{Anchor, InvalidLogChange, LogState};
 
 /// The durable log of all Raft groups of one node.
 ///
@@ -27,7 +27,7 @@ use crate::state::{Anchor, InvalidChange, LogState};
 /// 3. Continue after a failed write or sync. The failure is final: a repeated sync can succeed without having written
 ///    anything. Every later call of any kind returns `Poisoned`, and only a new process may open the log again.
 /// 4. Mistake damage for the end of the log, or return an entry that fails verification.
-/// 5. Accept a change that doesn't fit ([`InvalidChange`]): let [`LogState`] check first.
+/// 5. Accept a change that doesn't fit ([`InvalidLogChange`]): let [`LogState`] check first.
 /// 6. Treat a log as complete when the store can detect that entries at its end were lost. If term and vote are intact,
 ///    report the loss in [`LogState::lost_tail`], after every restart, until the log has recovered from the loss;
 ///    otherwise refuse to open the log.
@@ -62,7 +62,7 @@ pub trait LogStore: fmt::Debug + Send + 'static {
     /// # Errors
     ///
     /// See [`PersistError`]. A failed call redeems no ticket and returns no receipt for any of the batches.
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError>;
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError>;
 
     /// Drops the entries up to and including `through` and returns the new anchor.
     ///
@@ -165,7 +165,7 @@ pub enum PersistError {
         /// The group.
         group: GroupId,
         /// The reason.
-        source: InvalidChange,
+        source: InvalidLogChange,
     },
     /// The write or the sync failed permanently: the store is poisoned now. Whether the batches survive a restart is
     /// unknown.

@@ -9,14 +9,14 @@
 //!     fn open(&self) -> Box<dyn LogStore> {
 //!         Box::new(self.0.open())
 //!     }
-//!     fn cut_power(&self) -> suite::PowerCut {
+//!     fn cut_power(&self) -> suite::PowerCutOutcome {
 //!         self.0.cut_power();
-//!         suite::PowerCut::Done
+//!         suite::PowerCutOutcome::Done
 //!     }
 //! }
 //!
 //! suite::run(&|| Box::new(Rig(MemoryDisk::new())))?;
-//! # Ok::<(), suite::Violation>(())
+//! # Ok::<(), suite::LogContractViolation>(())
 //! ```
 //!
 //! The suite is deterministic: a store that fails once fails again, at the same check and with the same message. The
@@ -32,12 +32,12 @@ use core::ops::Range;
 
 use thiserror::Error;
 
-pub use self::directory::{Directory, PowerCut, TailLoss};
+pub use self::directory::{Directory, PowerCutOutcome, TailLossSupport};
 
 /// A requirement of the interface that a store violates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the store fails the check `{claim}`: {what}")]
-pub struct Violation {
+pub struct LogContractViolation {
     /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
@@ -49,14 +49,14 @@ pub struct Violation {
 ///
 /// # Errors
 ///
-/// The [`Violation`].
+/// The [`LogContractViolation`].
 ///
 /// # Panics
 ///
 /// If the store panics.
-pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), Violation> {
+pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), LogContractViolation> {
     for (claim, check) in claims::CLAIMS {
-        check(fresh().as_ref()).map_err(|what| Violation { claim, what })?;
+        check(fresh().as_ref()).map_err(|what| LogContractViolation { claim, what })?;
     }
     run_random(fresh, 0..SEEDS)
 }
@@ -67,13 +67,13 @@ pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), Violation> {
 ///
 /// # Errors
 ///
-/// The [`Violation`], with the seed.
+/// The [`LogContractViolation`], with the seed.
 ///
 /// # Panics
 ///
 /// If the store panics.
-pub fn run_random(fresh: &dyn Fn() -> Box<dyn Directory>, mut seeds: Range<u64>) -> Result<(), Violation> {
-    let violation = |what| Violation { claim: random::CLAIM, what };
+pub fn run_random(fresh: &dyn Fn() -> Box<dyn Directory>, mut seeds: Range<u64>) -> Result<(), LogContractViolation> {
+    let violation = |what| LogContractViolation { claim: random::CLAIM, what };
     seeds.try_for_each(|seed| random::check(fresh().as_ref(), seed).map_err(violation))
 }
 

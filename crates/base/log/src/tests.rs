@@ -7,7 +7,7 @@ use self::broken::{Broken, Bug};
 use crate::faulty::{FaultyLog, LogFaults};
 use crate::memory::{MemoryDisk, MemoryLog, SyncBehavior};
 use crate::store::LogStore;
-use crate::suite::{self, Directory, PowerCut, TailLoss, Violation};
+use crate::suite::{self, Directory, LogContractViolation, PowerCutOutcome, TailLossSupport};
 
 /// A simulated disk, and the wrapper between the disk and the suite.
 struct Rig {
@@ -20,18 +20,18 @@ impl Directory for Rig {
         (self.wrap)(self.disk.open())
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutOutcome {
         self.disk.cut_power();
-        PowerCut::Done
+        PowerCutOutcome::Done
     }
 
     fn remember(&self) {
         self.disk.remember();
     }
 
-    fn lose_tail(&self) -> TailLoss {
+    fn lose_tail(&self) -> TailLossSupport {
         self.disk.lose_tail();
-        TailLoss::Done
+        TailLossSupport::Done
     }
 }
 
@@ -43,7 +43,7 @@ fn fresh(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> impl 
     }
 }
 
-fn run_suite(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), Violation> {
+fn run_suite(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), LogContractViolation> {
     suite::run(&fresh(syncs, wrap))
 }
 
@@ -51,7 +51,7 @@ fn run_random_suite(
     syncs: SyncBehavior,
     wrap: fn(MemoryLog) -> Box<dyn LogStore>,
     seeds: u64,
-) -> Result<(), Violation> {
+) -> Result<(), LogContractViolation> {
     suite::run_random(&fresh(syncs, wrap), 0..seeds)
 }
 

@@ -15,12 +15,12 @@ use crate::store::{ObjectInfo, ObjectStore};
 /// Forwards requests to another store, and fails them from a chosen request on (the cut). Clones share the counters and
 /// the cut.
 #[derive(Clone, Debug)]
-pub struct FaultyObjects {
+pub struct FaultyObjectStore {
     inner: Arc<dyn ObjectStore>,
     state: Arc<Mutex<FaultState>>,
 }
 
-impl FaultyObjects {
+impl FaultyObjectStore {
     /// Wraps `inner`. No request fails until `cut_at` is called.
     pub fn new(inner: Arc<dyn ObjectStore>) -> Self {
         Self { inner, state: Arc::default() }
@@ -69,7 +69,7 @@ impl FaultyObjects {
 }
 
 #[async_trait]
-impl ObjectStore for FaultyObjects {
+impl ObjectStore for FaultyObjectStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let len = bytes.len() as u64;
         self.pass(key, self.inner.put(key, bytes).inspect_ok(|()| self.state.lock().bytes_put += len)).await

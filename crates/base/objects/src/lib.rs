@@ -1,6 +1,6 @@
 //! The object store interface: put, ranged get, list and delete.
 //!
-//! Backups are written through [`ObjectStore`]. [`MemoryObjects`] and [`FaultyObjects`] are for tests, and [`suite`]
+//! Backups are written through [`ObjectStore`]. [`MemoryObjectStore`] and [`FaultyObjectStore`] are for tests, and [`suite`]
 //! checks an implementation.
 
 mod error;
@@ -10,8 +10,8 @@ mod store;
 pub mod suite;
 
 pub use error::{ErrorKind, ObjectError};
-pub use faulty::FaultyObjects;
-pub use memory::MemoryObjects;
+pub use faulty::FaultyObjectStore;
+pub use memory::MemoryObjectStore;
 pub use store::{ObjectInfo, ObjectStore};
 
 #[cfg(test)]

@@ -15,25 +15,25 @@ use crate::store::{ObjectInfo, ObjectStore};
 
 /// Objects in memory. Clones share the content.
 #[derive(Clone, Default)]
-pub struct MemoryObjects {
+pub struct MemoryObjectStore {
     objects: Arc<Mutex<BTreeMap<String, Bytes>>>,
 }
 
-impl MemoryObjects {
+impl MemoryObjectStore {
     /// An empty store.
     pub fn new() -> Self {
         Self::default()
     }
 }
 
-impl fmt::Debug for MemoryObjects {
+impl fmt::Debug for MemoryObjectStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MemoryObjects").field("objects", &self.objects.lock().len()).finish()
+        f.debug_struct("MemoryObjectStore").field("objects", &self.objects.lock().len()).finish()
     }
 }
 
 #[async_trait]
-impl ObjectStore for MemoryObjects {
+impl ObjectStore for MemoryObjectStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         self.objects.lock().insert(key.to_owned(), bytes);
         Ok(())

@@ -2,8 +2,8 @@
 //!
 //! ```
 //! # #[tokio::main(flavor = "current_thread")]
-//! # async fn main() -> Result<(), blockraft_objects::suite::Violation> {
-//! blockraft_objects::suite::run(&blockraft_objects::MemoryObjects::new()).await
+//! # async fn main() -> Result<(), blockraft_objects::suite::ObjectStoreViolation> {
+//! blockraft_objects::suite::run(&blockraft_objects::MemoryObjectStore::new()).await
 //! # }
 //! ```
 //!
@@ -22,7 +22,7 @@ use crate::store::{ObjectInfo, ObjectStore};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the object store breaks the claim `{claim}`: {what}")]
 #[non_exhaustive]
-pub struct Violation {
+pub struct ObjectStoreViolation {
     /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
@@ -32,9 +32,9 @@ pub struct Violation {
 /// Checks all requirements on an empty store, and leaves about a thousand small objects there.
 ///
 /// # Errors
-/// The first [`Violation`].
-pub async fn run(store: &dyn ObjectStore) -> Result<(), Violation> {
-    let broken = |claim| move |CheckFailure(what)| Violation { claim, what };
+/// The first [`ObjectStoreViolation`].
+pub async fn run(store: &dyn ObjectStore) -> Result<(), ObjectStoreViolation> {
+    let broken = |claim| move |CheckFailure(what)| ObjectStoreViolation { claim, what };
     listed(store, "", &[]).await.map_err(broken("the_store_begins_empty"))?;
     listings(store).await.map_err(broken("a_listing_shows_exactly_its_folder"))?;
     ranges(store).await.map_err(broken("a_get_returns_exactly_its_range"))?;

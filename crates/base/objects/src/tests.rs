@@ -1,4 +1,4 @@
-//! Runs the suite against correct and broken stores, and tests the failures that `FaultyObjects` injects.
+//! Runs the suite against correct and broken stores, and tests the failures that `FaultyObjectStore` injects.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
 
 use crate::error::{ErrorKind, ObjectError};
-use crate::faulty::FaultyObjects;
-use crate::memory::MemoryObjects;
+use crate::faulty::FaultyObjectStore;
+use crate::memory::MemoryObjectStore;
 use crate::store::{ObjectInfo, ObjectStore};
 use crate::suite;
 
 #[tokio::test]
 async fn correct_stores_pass_the_suite_if_empty() {
-    suite::run(&MemoryObjects::new()).await.unwrap();
-    let faulty = FaultyObjects::new(Arc::new(MemoryObjects::new()));
+    suite::run(&MemoryObjectStore::new()).await.unwrap();
+    let faulty = FaultyObjectStore::new(Arc::new(MemoryObjectStore::new()));
     suite::run(&faulty).await.unwrap();
     assert_eq!(suite::run(&faulty).await.unwrap_err().claim, "the_store_begins_empty");
 }
@@ -24,8 +24,8 @@ async fn correct_stores_pass_the_suite_if_empty() {
 #[tokio::test]
 async fn a_cut_fails_its_request_and_all_later_requests() {
     for lands in [false, true] {
-        let memory = MemoryObjects::new();
-        let faulty = FaultyObjects::new(Arc::new(memory.clone()));
+        let memory = MemoryObjectStore::new();
+        let faulty = FaultyObjectStore::new(Arc::new(memory.clone()));
         faulty.cut_at(1, lands);
         faulty.put("a", "1".into()).await.unwrap();
         assert_eq!(faulty.put("b", "22".into()).await.unwrap_err().kind(), ErrorKind::Unavailable);
@@ -49,7 +49,7 @@ async fn the_suite_finds_each_flaw() {
         (Flaw::CleansTooMuch, "finished_objects_outlast_cleaning"),
         (Flaw::ListsOnePage, "a_long_listing_is_complete"),
     ] {
-        assert_eq!(suite::run(&Broken(MemoryObjects::new(), flaw)).await.unwrap_err().claim, claim);
+        assert_eq!(suite::run(&Broken(MemoryObjectStore::new(), flaw)).await.unwrap_err().claim, claim);
     }
 }
 
@@ -64,7 +64,7 @@ enum Flaw {
 }
 
 #[derive(Debug)]
-struct Broken(MemoryObjects, Flaw);
+struct Broken(MemoryObjectStore, Flaw);
 
 #[async_trait]
 impl ObjectStore for Broken {

@@ -21,9 +21,9 @@ pub(crate) fn rewrite_and_evict(file: &impl CachedFile, range: Range<u64>) -> io
 
 /// `range` starts at a page boundary, and lies within one chunk.
 fn rewrite_chunk(file: &impl CachedFile, range: Range<u64>) -> io::Result<()> {
-    let cached = PageRun::read(file, &range);
+    let cached = ConsecutivePages::read(file, &range);
     file.evict(range.start - range.start % CHUNK_BYTES, NonZeroU64::new(CHUNK_BYTES))?;
-    let stored = PageRun::read(file, &range);
+    let stored = ConsecutivePages::read(file, &range);
     let mut is_dirty = false;
     for ((offset, cached), stored) in range.step_by(PAGE_BYTES as usize).zip(cached.iter()).zip(stored.iter()) {
         if let Some(page) = cached
@@ -37,12 +37,12 @@ fn rewrite_chunk(file: &impl CachedFile, range: Range<u64>) -> io::Result<()> {
 }
 
 /// Consecutive pages, of which some may be unreadable.
-struct PageRun {
+struct ConsecutivePages {
     bytes: Vec<u8>,
     is_readable: Vec<bool>,
 }
 
-impl PageRun {
+impl ConsecutivePages {
     fn read(file: &impl CachedFile, range: &Range<u64>) -> Self {
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let has_read_all = file.read(&mut bytes, range.start).is_ok();

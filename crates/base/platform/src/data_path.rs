@@ -11,9 +11,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A guard that marks a file or a directory as data until the guard is dropped.
 #[derive(Debug)]
-pub struct DataPath(u64);
+pub struct DataPathGuard(u64);
 
-impl DataPath {
+impl DataPathGuard {
     /// Marks an existing file, or an existing directory with all that is below it.
     ///
     /// # Errors
@@ -44,7 +44,7 @@ impl DataPath {
     }
 }
 
-impl Drop for DataPath {
+impl Drop for DataPathGuard {
     fn drop(&mut self) {
         marks().remove(&self.0);
     }
@@ -82,10 +82,10 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    use super::DataPath;
+    use super::DataPathGuard;
 
     fn is_data(path: impl AsRef<Path>) -> bool {
-        DataPath::containing(path.as_ref()).unwrap().is_some()
+        DataPathGuard::containing(path.as_ref()).unwrap().is_some()
     }
 
     #[test]
@@ -93,7 +93,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();
         fs::create_dir_all(root.join("data/inner")).unwrap();
-        let mark = DataPath::mark(&root.join("data/inner/..")).unwrap();
+        let mark = DataPathGuard::mark(&root.join("data/inner/..")).unwrap();
         assert!(["data", "data/new", "data/inner/new", "data/../data/new"].iter().all(|path| is_data(root.join(path))));
         assert!(!is_data(root.join("data.backup")) && !is_data(root.join("data/../new")));
         drop(mark);
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn only_the_marked_entries_of_a_shared_directory_are_data() {
         let root = tempfile::tempdir().unwrap();
-        let _mark = DataPath::mark_entries(root.path(), |name| name == "group").unwrap();
+        let _mark = DataPathGuard::mark_entries(root.path(), |name| name == "group").unwrap();
         fs::create_dir(root.path().join("group")).unwrap();
         assert!(is_data(root.path().join("group/new")) && !is_data(root.path().join("backup")));
     }
@@ -118,7 +118,7 @@ mod tests {
         for (target, link) in [("data", "directory-link"), ("table", "file-link")] {
             std::os::unix::fs::symlink(target, root.join(link)).unwrap();
         }
-        let _marks = ["data", "file-link"].map(|name| DataPath::mark(&root.join(name)).unwrap());
+        let _marks = ["data", "file-link"].map(|name| DataPathGuard::mark(&root.join(name)).unwrap());
         assert!(["directory-link/new", "file-link", "table"].iter().all(|path| is_data(root.join(path))));
     }
 }

@@ -35,7 +35,7 @@ mod space;
 #[cfg(unix)]
 pub use std::os::unix::fs::FileExt;
 
-pub use data_path::DataPath;
+pub use data_path::DataPathGuard;
 pub use directory::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 #[cfg(windows)]
 pub use errno::Errno;

@@ -30,7 +30,7 @@ pub mod table;
 
 pub use memory::MemoryTable;
 pub use page::PageLimit;
-pub use space::TableSpace;
+pub use space::TableDiskSpace;
 pub use table::{Change, KeyRange, Table, View, WriteBatch};
 
 #[cfg(test)]

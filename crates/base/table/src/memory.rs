@@ -41,7 +41,7 @@ impl RefUnwindSafe for MemoryTable {}
 
 /// The operation that is to fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Fault {
+pub enum FailingTableOperation {
     /// The next write fails and has no effect.
     Write,
     /// The next flush fails and makes no batch durable.
@@ -62,7 +62,7 @@ struct TableContents {
     unflushed: VecDeque<WriteBatch>,
     /// `durable` with `unflushed` on top.
     current: Arc<BTreeMap<Vec<u8>, Vec<u8>>>,
-    faults: Vec<Fault>,
+    faults: Vec<FailingTableOperation>,
 }
 
 #[derive(Debug)]
@@ -104,7 +104,7 @@ impl MemoryTable {
     }
 
     /// Makes the next operation of the given kind fail.
-    pub fn inject(&self, fault: Fault) {
+    pub fn inject(&self, fault: FailingTableOperation) {
         self.image.lock().faults.push(fault);
     }
 }
@@ -116,7 +116,7 @@ impl Table for MemoryTable {
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
         let image = &mut *self.image.lock();
-        image.fail(Fault::Write).map_err(|fault| WriteError { source: fault.into() })?;
+        image.fail(FailingTableOperation::Write).map_err(|fault| WriteError { source: fault.into() })?;
         change(&mut image.current, batch.clone());
         image.unflushed.push_back(batch);
         Ok(())
@@ -124,7 +124,7 @@ impl Table for MemoryTable {
 
     fn flush(&self) -> Result<(), FlushError> {
         let image = &mut *self.image.lock();
-        image.fail(Fault::Flush).map_err(|fault| FlushError { source: fault.into() })?;
+        image.fail(FailingTableOperation::Flush).map_err(|fault| FlushError { source: fault.into() })?;
         for batch in image.unflushed.drain(..) {
             change(&mut image.durable, batch);
         }
@@ -134,7 +134,11 @@ impl Table for MemoryTable {
 
 impl View for MemoryView {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.table.image.lock().fail(Fault::Read).map_err(|fault| ReadError { source: fault.into() })?;
+        self.table
+            .image
+            .lock()
+            .fail(FailingTableOperation::Read)
+            .map_err(|fault| ReadError { source: fault.into() })?;
         Ok(self.pairs.get(key).cloned())
     }
 
@@ -143,7 +147,11 @@ impl View for MemoryView {
     }
 
     fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
-        self.table.image.lock().fail(Fault::Read).map_err(|fault| ReadError { source: fault.into() })?;
+        self.table
+            .image
+            .lock()
+            .fail(FailingTableOperation::Read)
+            .map_err(|fault| ReadError { source: fault.into() })?;
         if range.end <= range.first {
             return Ok(Vec::new());
         }
@@ -153,7 +161,7 @@ impl View for MemoryView {
 }
 
 impl TableContents {
-    fn fail(&mut self, kind: Fault) -> Result<(), InjectedFault> {
+    fn fail(&mut self, kind: FailingTableOperation) -> Result<(), InjectedFault> {
         let Some(index) = self.faults.iter().position(|&fault| fault == kind) else {
             return Ok(());
         };

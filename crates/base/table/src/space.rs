@@ -3,7 +3,7 @@
 /// The disk space figures of a table and its volume. See [`Table::space`](crate::Table::space).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct TableSpace {
+pub struct TableDiskSpace {
     /// The size of the volume.
     pub volume_bytes: u64,
     /// The free space of the volume.

@@ -9,14 +9,14 @@
 //!     fn open(&self) -> Box<dyn Table> {
 //!         Box::new(self.0.clone())
 //!     }
-//!     fn cut_power(&self) -> suite::PowerCut {
+//!     fn cut_power(&self) -> suite::PowerCutSupport {
 //!         self.0.cut_power(self.0.unflushed() / 2);
-//!         suite::PowerCut::Done
+//!         suite::PowerCutSupport::Done
 //!     }
 //! }
 //!
 //! suite::run(&|| Box::new(Rig(MemoryTable::new())))?;
-//! # Ok::<(), suite::Violation>(())
+//! # Ok::<(), suite::TableContractViolation>(())
 //! ```
 //!
 //! The suite can't test killed processes or damaged files; an implementation needs its own tests for those cases. One
@@ -27,12 +27,12 @@ mod directory;
 
 use thiserror::Error;
 
-pub use directory::{Directory, PowerCut};
+pub use directory::{Directory, PowerCutSupport};
 
 /// A requirement of the [`Table`](crate::table::Table) trait that an implementation violates.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the table fails the check `{claim}`: {what}")]
-pub struct Violation {
+pub struct TableContractViolation {
     /// The name of the violated requirement.
     pub claim: &'static str,
     /// The observed and the expected result.
@@ -42,13 +42,13 @@ pub struct Violation {
 /// Checks all requirements, each in a fresh and empty directory, and stops at the first violation.
 ///
 /// # Errors
-/// The [`Violation`].
+/// The [`TableContractViolation`].
 ///
 /// # Panics
 /// If the table panics.
-pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), Violation> {
+pub fn run(fresh: &dyn Fn() -> Box<dyn Directory>) -> Result<(), TableContractViolation> {
     for (claim, check) in claims::CLAIMS {
-        check(fresh().as_ref()).map_err(|what| Violation { claim, what })?;
+        check(fresh().as_ref()).map_err(|what| TableContractViolation { claim, what })?;
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use crate::page::PageLimit;
-use crate::space::TableSpace;
+use crate::space::TableDiskSpace;
 
 /// An ordered table.
 ///
@@ -64,11 +64,11 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     /// The space of the table's volume, from one call of the file system. By default `None`, as for a table in memory.
     ///
     /// A replicated state uses it to stop growing before the volume is full, so a wrapper should forward it.
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         None
     }
 
-    /// Brings [`TableSpace::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
+    /// Brings [`TableDiskSpace::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
     fn count_reusable_space(&self) {}
 
     /// Makes all batches written before the call durable.
@@ -206,7 +206,7 @@ impl<T: Table + ?Sized> Table for Arc<T> {
         (**self).has_memory_capacity()
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         (**self).space()
     }
 
@@ -236,7 +236,7 @@ impl<T: Table + ?Sized> Table for Box<T> {
         (**self).has_memory_capacity()
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         (**self).space()
     }
 

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use crate::memory::MemoryTable;
-use crate::suite::{self, Directory, PowerCut, Violation};
+use crate::suite::{self, Directory, PowerCutSupport, TableContractViolation};
 use crate::table::{Change, FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 
 /// A deliberate flaw in a table.
@@ -50,7 +50,7 @@ impl Directory for Flawed {
         Box::new(self.clone())
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutSupport {
         let unflushed = std::mem::take(&mut *self.unflushed.lock().unwrap());
         match self.flaw {
             Flaw::SurvivorsAreTheLatest => {
@@ -60,7 +60,7 @@ impl Directory for Flawed {
             Flaw::FlushIsALie => self.table.cut_power(0),
             _ => self.table.cut_power(self.table.unflushed() / 2),
         }
-        PowerCut::Done
+        PowerCutSupport::Done
     }
 }
 
@@ -140,7 +140,7 @@ impl View for FlawedView<'_> {
     }
 }
 
-fn check_flaw(flaw: Flaw) -> Result<(), Violation> {
+fn check_flaw(flaw: Flaw) -> Result<(), TableContractViolation> {
     suite::run(&|| Box::new(Flawed::of(flaw)))
 }
 

@@ -18,7 +18,7 @@ use crate::peer::Peer;
 /// Received transfers of all peers.
 #[derive(Debug)]
 pub struct BulkInbox {
-    shared: Arc<BulkInboxShared>,
+    shared: Arc<SharedBulkInbox>,
 }
 
 /// The budget for buffered bulk from a peer.
@@ -27,15 +27,15 @@ pub struct BulkInbox {
 /// peer.
 #[derive(Clone, Debug)]
 pub struct BulkBudget {
-    inbox: Arc<BulkInboxShared>,
+    inbox: Arc<SharedBulkInbox>,
     peer: Peer,
     budget: Arc<Semaphore>,
 }
 
 /// The share of the budget reserved for one transfer, held until the consumer has taken the transfer.
 #[derive(Debug)]
-pub struct BulkSlot {
-    inbox: Arc<BulkInboxShared>,
+pub struct BulkBudgetReservation {
+    inbox: Arc<SharedBulkInbox>,
     peer: Peer,
     budget: OwnedSemaphorePermit,
 }
@@ -46,7 +46,7 @@ impl BulkInbox {
     pub fn new(peer_bytes_max: u32) -> Self {
         let state = BulkInboxState { queue: VecDeque::new(), budgets: BTreeMap::new(), closed: false };
         let peer_bytes_max = peer_bytes_max.max(1);
-        Self { shared: Arc::new(BulkInboxShared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
+        Self { shared: Arc::new(SharedBulkInbox { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
     /// The budget for a connection of `peer`.
@@ -95,14 +95,14 @@ impl BulkBudget {
     ///
     /// A transfer larger than the whole budget waits until no other transfer holds any of the budget. Cancel-safe; a
     /// transport stops waiting when the connection ends.
-    pub async fn admit(&self, bytes: usize) -> BulkSlot {
+    pub async fn admit(&self, bytes: usize) -> BulkBudgetReservation {
         let budget = Arc::clone(&self.budget).acquire_many_owned(self.charge(bytes)).await;
         self.slot(budget.expect("a budget's semaphore is never closed"))
     }
 
     /// As [`admit`](Self::admit), but returns `None` instead of waiting.
     #[must_use]
-    pub fn try_admit(&self, bytes: usize) -> Option<BulkSlot> {
+    pub fn try_admit(&self, bytes: usize) -> Option<BulkBudgetReservation> {
         Arc::clone(&self.budget).try_acquire_many_owned(self.charge(bytes)).ok().map(|budget| self.slot(budget))
     }
 
@@ -110,43 +110,43 @@ impl BulkBudget {
         u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, self.inbox.peer_bytes_max)
     }
 
-    fn slot(&self, budget: OwnedSemaphorePermit) -> BulkSlot {
-        BulkSlot { inbox: Arc::clone(&self.inbox), peer: self.peer, budget }
+    fn slot(&self, budget: OwnedSemaphorePermit) -> BulkBudgetReservation {
+        BulkBudgetReservation { inbox: Arc::clone(&self.inbox), peer: self.peer, budget }
     }
 }
 
-impl BulkSlot {
+impl BulkBudgetReservation {
     /// Hands the transfer to the consumer.
     pub fn deliver(self, bulk: Bulk) {
         let mut state = self.inbox.state.lock();
         if state.closed {
             return;
         }
-        state.queue.push_back(QueuedBulk { peer: self.peer, bulk, _permit: self.budget });
+        state.queue.push_back(QueuedBulkTransfer { peer: self.peer, bulk, _permit: self.budget });
         drop(state);
         self.inbox.arrived.notify_one();
     }
 }
 
 #[derive(Debug)]
-struct BulkInboxShared {
+struct SharedBulkInbox {
     state: Mutex<BulkInboxState>,
     arrived: Notify,
     peer_bytes_max: u32,
 }
 
 // Each change leaves the state consistent, so it may be used after a panic.
-impl RefUnwindSafe for BulkInboxShared {}
+impl RefUnwindSafe for SharedBulkInbox {}
 
 #[derive(Debug)]
 struct BulkInboxState {
-    queue: VecDeque<QueuedBulk>,
+    queue: VecDeque<QueuedBulkTransfer>,
     budgets: BTreeMap<NodeId, Arc<Semaphore>>,
     closed: bool,
 }
 
 #[derive(Debug)]
-struct QueuedBulk {
+struct QueuedBulkTransfer {
     peer: Peer,
     bulk: Bulk,
     _permit: OwnedSemaphorePermit,

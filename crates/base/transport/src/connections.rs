@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
-use crate::inbox::{ConnectionEnded, FRAME_OVERHEAD_BYTES, FrameSender, Inbox, OfferError};
+use crate::inbox::{ConnectionEndedError, FRAME_OVERHEAD_BYTES, FrameOfferError, FrameSender, Inbox};
 use crate::peer::Peer;
 use crate::send::SendError;
 use crate::status::PeerStatus;
@@ -31,7 +31,7 @@ use crate::transport::Incoming;
 /// `R` is the route: all that the adapter needs to start a transfer on a connection's bulk lane.
 #[derive(Debug)]
 pub struct Connections<R> {
-    shared: Arc<ConnectionsShared<R>>,
+    shared: Arc<SharedConnections<R>>,
 }
 
 /// Limits per peer, in bytes.
@@ -58,7 +58,7 @@ impl Default for ConnectionLimits {
 /// A connection, owned by the task that runs it; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct Connection<R> {
-    shared: Arc<ConnectionsShared<R>>,
+    shared: Arc<SharedConnections<R>>,
     number: u64,
     sender: FrameSender,
     outgoing: AsyncMutex<mpsc::UnboundedReceiver<OutgoingFrame>>,
@@ -92,7 +92,7 @@ impl<R: Clone> Connections<R> {
     pub fn new(local_id: NodeId, limits: ConnectionLimits) -> Self {
         let inbox = Inbox::new(limits.incoming_bytes_max);
         let state = ConnectionTable { peers: BTreeMap::new(), opened: 0, closed: false };
-        let shared = ConnectionsShared { local_id, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
+        let shared = SharedConnections { local_id, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
         Self { shared: Arc::new(shared) }
     }
 
@@ -326,8 +326,8 @@ impl<R> Connection<R> {
     ///
     /// # Errors
     ///
-    /// [`ConnectionEnded`]: the connection was replaced or closed.
-    pub async fn deliver(&self, frame: Bytes) -> Result<(), ConnectionEnded> {
+    /// [`ConnectionEndedError`]: the connection was replaced or closed.
+    pub async fn deliver(&self, frame: Bytes) -> Result<(), ConnectionEndedError> {
         self.sender.deliver(frame).await
     }
 
@@ -335,8 +335,8 @@ impl<R> Connection<R> {
     ///
     /// # Errors
     ///
-    /// [`OfferError`] gives the reason for a drop.
-    pub fn offer(&self, frame: Bytes) -> Result<(), OfferError> {
+    /// [`FrameOfferError`] gives the reason for a drop.
+    pub fn offer(&self, frame: Bytes) -> Result<(), FrameOfferError> {
         self.sender.offer(frame)
     }
 
@@ -367,7 +367,7 @@ impl<R> Drop for Connection<R> {
 /// A transfer in flight to a peer. Dropping it subtracts its bytes from the peer's status.
 #[derive(Debug)]
 struct InFlightTransfer<R> {
-    shared: Arc<ConnectionsShared<R>>,
+    shared: Arc<SharedConnections<R>>,
     target: NodeId,
     bytes: u64,
     route: R,
@@ -396,7 +396,7 @@ impl<R> Drop for InFlightTransfer<R> {
 }
 
 #[derive(Debug)]
-struct ConnectionsShared<R> {
+struct SharedConnections<R> {
     local_id: NodeId,
     limits: ConnectionLimits,
     inbox: Inbox,
@@ -405,7 +405,7 @@ struct ConnectionsShared<R> {
 }
 
 // Each change leaves the state consistent, so it may be used after a panic.
-impl<R> RefUnwindSafe for ConnectionsShared<R> {}
+impl<R> RefUnwindSafe for SharedConnections<R> {}
 
 #[derive(Debug)]
 struct ConnectionTable<R> {

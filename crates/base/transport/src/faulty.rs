@@ -14,14 +14,14 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
-use crate::probe::Probe;
+use crate::probe::PeerProbeOutcome;
 use crate::send::SendError;
-use crate::status::{CertificateEnds, PeerStatus};
+use crate::status::{CertificateExpiryTimes, PeerStatus};
 use crate::transport::{Incoming, Transport};
 
-/// How often a [`Faulty`] transport injects each fault, per 1,000 calls.
+/// How often a [`FaultyTransport`] transport injects each fault, per 1,000 calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Faults {
+pub struct TransportFaultRates {
     /// Frames lost although `send` returns `Ok`.
     pub frames_dropped_per_mille: u16,
     /// Frames sent twice.
@@ -38,15 +38,15 @@ pub struct Faults {
 ///
 /// The order of frames is broken on purpose: consensus must be safe without it.
 #[derive(Debug)]
-pub struct Faulty {
+pub struct FaultyTransport {
     inner: Arc<dyn Transport>,
     state: Mutex<FaultState>,
 }
 
-impl Faulty {
+impl FaultyTransport {
     /// Wraps `inner`; the same seed and the same calls give the same faults.
     #[must_use]
-    pub fn new(inner: Arc<dyn Transport>, faults: Faults, seed: u64) -> Self {
+    pub fn new(inner: Arc<dyn Transport>, faults: TransportFaultRates, seed: u64) -> Self {
         let state = FaultState { faults, rng: ChaCha8Rng::seed_from_u64(seed), held: BTreeMap::new() };
         Self { inner, state: Mutex::new(state) }
     }
@@ -54,7 +54,7 @@ impl Faulty {
     /// Changes the faults from the next call on.
     ///
     /// Held frames still wait for others to overtake them.
-    pub fn set_faults(&self, faults: Faults) {
+    pub fn set_faults(&self, faults: TransportFaultRates) {
         self.state.lock().faults = faults;
     }
 
@@ -70,7 +70,7 @@ impl Faulty {
 }
 
 #[async_trait]
-impl Transport for Faulty {
+impl Transport for FaultyTransport {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         SendError::check_size(&frame)?;
         let mut state = self.state.lock();
@@ -98,10 +98,12 @@ impl Transport for Faulty {
         transfer.check_size()?;
         let outcome = self.state.lock().bulk_outcome();
         match outcome {
-            BulkOutcome::Sent => self.inner.bulk(to, transfer).await,
-            BulkOutcome::Refused => Err(BulkError::Refused { peer: to }),
-            BulkOutcome::Lost => Err(BulkError::Lost { peer: to }),
-            BulkOutcome::SentAndLost => self.inner.bulk(to, transfer).await.and(Err(BulkError::Lost { peer: to })),
+            BulkTransferOutcome::Sent => self.inner.bulk(to, transfer).await,
+            BulkTransferOutcome::Refused => Err(BulkError::Refused { peer: to }),
+            BulkTransferOutcome::Lost => Err(BulkError::Lost { peer: to }),
+            BulkTransferOutcome::SentAndLost => {
+                self.inner.bulk(to, transfer).await.and(Err(BulkError::Lost { peer: to }))
+            }
         }
     }
 
@@ -141,11 +143,11 @@ impl Transport for Faulty {
         self.inner.connect_error(peer)
     }
 
-    async fn probe(&self, address: &PeerAddress) -> Probe {
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         self.inner.probe(address).await
     }
 
-    fn certificate_ends(&self) -> Option<CertificateEnds> {
+    fn certificate_ends(&self) -> Option<CertificateExpiryTimes> {
         self.inner.certificate_ends()
     }
 
@@ -156,7 +158,7 @@ impl Transport for Faulty {
 
 #[derive(Debug)]
 struct FaultState {
-    faults: Faults,
+    faults: TransportFaultRates,
     rng: ChaCha8Rng,
     held: BTreeMap<NodeId, VecDeque<DelayedFrame>>,
 }
@@ -176,7 +178,7 @@ enum FrameOutcome {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum BulkOutcome {
+enum BulkTransferOutcome {
     Sent,
     Refused,
     Lost,
@@ -185,8 +187,9 @@ enum BulkOutcome {
 
 impl FaultState {
     fn frame_outcome(&mut self) -> FrameOutcome {
-        let Faults { frames_dropped_per_mille, frames_duplicated_per_mille, frames_delayed_per_mille, .. } =
-            self.faults;
+        let TransportFaultRates {
+            frames_dropped_per_mille, frames_duplicated_per_mille, frames_delayed_per_mille, ..
+        } = self.faults;
         if self.strikes(frames_dropped_per_mille) {
             return FrameOutcome::Dropped;
         }
@@ -199,14 +202,18 @@ impl FaultState {
         FrameOutcome::Sent
     }
 
-    fn bulk_outcome(&mut self) -> BulkOutcome {
+    fn bulk_outcome(&mut self) -> BulkTransferOutcome {
         if self.strikes(self.faults.bulks_refused_per_mille) {
-            return BulkOutcome::Refused;
+            return BulkTransferOutcome::Refused;
         }
         if self.strikes(self.faults.bulks_lost_per_mille) {
-            return if self.rng.next_u32().is_multiple_of(2) { BulkOutcome::Lost } else { BulkOutcome::SentAndLost };
+            return if self.rng.next_u32().is_multiple_of(2) {
+                BulkTransferOutcome::Lost
+            } else {
+                BulkTransferOutcome::SentAndLost
+            };
         }
-        BulkOutcome::Sent
+        BulkTransferOutcome::Sent
     }
 
     fn strikes(&mut self, per_mille: u16) -> bool {

@@ -10,17 +10,17 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
-use crate::probe::Probe;
+use crate::probe::PeerProbeOutcome;
 use crate::send::SendError;
 use crate::status::PeerStatus;
 use crate::transport::{Incoming, Transport};
 
-/// A [`Transport`] that runs the [`Hooks`] of `H`.
-pub struct Hooked<H>(pub H);
+/// A [`Transport`] that runs the [`TransportHooks`] of `H`.
+pub struct HookedTransport<H>(pub H);
 
 /// The calls that a test can override. By default they are forwarded to the inner transport, but the version methods
 /// have the defaults of [`Transport`], as in a custom transport.
-pub trait Hooks: Send + Sync + 'static {
+pub trait TransportHooks: Send + Sync + 'static {
     /// The wrapped transport.
     fn inner(&self) -> &dyn Transport;
 
@@ -55,7 +55,7 @@ pub trait Hooks: Send + Sync + 'static {
     }
 
     /// Overrides [`Transport::probe`].
-    fn probe(&self, address: &PeerAddress) -> impl Future<Output = Probe> + Send {
+    fn probe(&self, address: &PeerAddress) -> impl Future<Output = PeerProbeOutcome> + Send {
         async move { self.inner().probe(address).await }
     }
 
@@ -71,7 +71,7 @@ pub trait Hooks: Send + Sync + 'static {
 }
 
 #[async_trait]
-impl<H: Hooks> Transport for Hooked<H> {
+impl<H: TransportHooks> Transport for HookedTransport<H> {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         self.0.send(to, frame)
     }
@@ -116,7 +116,7 @@ impl<H: Hooks> Transport for Hooked<H> {
         self.0.connect_error(peer)
     }
 
-    async fn probe(&self, address: &PeerAddress) -> Probe {
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         self.0.probe(address).await
     }
 
@@ -125,7 +125,7 @@ impl<H: Hooks> Transport for Hooked<H> {
     }
 }
 
-impl<H: Hooks> fmt::Debug for Hooked<H> {
+impl<H: TransportHooks> fmt::Debug for HookedTransport<H> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.inner().fmt(f)
     }

@@ -21,13 +21,13 @@ use crate::transport::Incoming;
 /// Events and frames of all peers, in order of arrival.
 #[derive(Debug)]
 pub struct Inbox {
-    shared: Arc<InboxShared>,
+    shared: Arc<SharedInbox>,
 }
 
 /// The handle with which a connection puts frames into an [`Inbox`]; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct FrameSender {
-    inbox: Arc<InboxShared>,
+    inbox: Arc<SharedInbox>,
     peer: Peer,
     number: u64,
     budget: Arc<Semaphore>,
@@ -35,19 +35,19 @@ pub struct FrameSender {
 
 /// Why [`FrameSender::offer`] dropped a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum OfferError {
+pub enum FrameOfferError {
     /// The consumer has not taken the earlier frames.
     #[error("the receive queue for this peer is full")]
     Full,
     /// Another connection of the node has taken over, or the inbox is closed.
     #[error(transparent)]
-    Ended(#[from] ConnectionEnded),
+    Ended(#[from] ConnectionEndedError),
 }
 
 /// Another connection of the node has taken over, or the inbox is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the connection has ended")]
-pub struct ConnectionEnded;
+pub struct ConnectionEndedError;
 
 impl Inbox {
     /// An empty inbox for up to `peer_bytes_max` bytes of frames per peer.
@@ -59,7 +59,7 @@ impl Inbox {
         let state =
             InboxState { queue: VecDeque::new(), connections: BTreeMap::new(), connections_opened: 0, closed: false };
         let peer_bytes_max = peer_bytes_max.max(FRAME_OVERHEAD_BYTES);
-        Self { shared: Arc::new(InboxShared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
+        Self { shared: Arc::new(SharedInbox { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
     /// Announces `peer` as connected, after ending a live connection of the same node.
@@ -128,10 +128,10 @@ impl FrameSender {
     ///
     /// # Errors
     ///
-    /// [`ConnectionEnded`]: the connection was replaced or the inbox closed, so the connection should close.
-    pub async fn deliver(&self, frame: Bytes) -> Result<(), ConnectionEnded> {
+    /// [`ConnectionEndedError`]: the connection was replaced or the inbox closed, so the connection should close.
+    pub async fn deliver(&self, frame: Bytes) -> Result<(), ConnectionEndedError> {
         let budget =
-            Arc::clone(&self.budget).acquire_many_owned(self.charge(&frame)).await.map_err(|_| ConnectionEnded)?;
+            Arc::clone(&self.budget).acquire_many_owned(self.charge(&frame)).await.map_err(|_| ConnectionEndedError)?;
         self.queue(frame, budget)
     }
 
@@ -139,20 +139,20 @@ impl FrameSender {
     ///
     /// # Errors
     ///
-    /// [`OfferError`] gives the reason for a drop.
-    pub fn offer(&self, frame: Bytes) -> Result<(), OfferError> {
+    /// [`FrameOfferError`] gives the reason for a drop.
+    pub fn offer(&self, frame: Bytes) -> Result<(), FrameOfferError> {
         let budget =
             Arc::clone(&self.budget).try_acquire_many_owned(self.charge(&frame)).map_err(|error| match error {
-                TryAcquireError::NoPermits => OfferError::Full,
-                TryAcquireError::Closed => OfferError::Ended(ConnectionEnded),
+                TryAcquireError::NoPermits => FrameOfferError::Full,
+                TryAcquireError::Closed => FrameOfferError::Ended(ConnectionEndedError),
             })?;
         Ok(self.queue(frame, budget)?)
     }
 
-    fn queue(&self, frame: Bytes, budget: OwnedSemaphorePermit) -> Result<(), ConnectionEnded> {
+    fn queue(&self, frame: Bytes, budget: OwnedSemaphorePermit) -> Result<(), ConnectionEndedError> {
         let mut state = self.inbox.state.lock();
         if state.connections.get(&self.peer.node).is_none_or(|live| live.number != self.number) {
-            return Err(ConnectionEnded);
+            return Err(ConnectionEndedError);
         }
         let incoming = Incoming::Message { from: self.peer, frame };
         state.queue.push_back(InboxItem { connection: self.number, incoming, _permit: Some(budget) });
@@ -181,14 +181,14 @@ impl Drop for FrameSender {
 }
 
 #[derive(Debug)]
-struct InboxShared {
+struct SharedInbox {
     state: Mutex<InboxState>,
     arrived: Notify,
     peer_bytes_max: u32,
 }
 
 // Each change leaves the state consistent, so it may be used after a panic.
-impl RefUnwindSafe for InboxShared {}
+impl RefUnwindSafe for SharedInbox {}
 
 #[derive(Debug)]
 struct InboxState {

@@ -1,3 +1,3 @@
 //! For blockraft's tests and simulators. Any release may change these items.
 
-pub use crate::hooked::{Hooked, Hooks};
+pub use crate::hooked::{HookedTransport, TransportHooks};

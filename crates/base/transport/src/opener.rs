@@ -17,10 +17,10 @@ use crate::transport::Transport;
 /// ```
 /// use std::sync::Arc;
 ///
-/// use blockraft_transport::{Binding, Faults, Faulty, Network, TransportOpener};
+/// use blockraft_transport::{Binding, TransportFaultRates, FaultyTransport, Network, TransportOpener};
 ///
-/// fn lossy(network: Network, faults: Faults) -> impl TransportOpener {
-///     move |binding: Binding| async move { Ok(Arc::new(Faulty::new(network.open(binding).await?, faults, 7))) }
+/// fn lossy(network: Network, faults: TransportFaultRates) -> impl TransportOpener {
+///     move |binding: Binding| async move { Ok(Arc::new(FaultyTransport::new(network.open(binding).await?, faults, 7))) }
 /// }
 /// ```
 pub trait TransportOpener: Send + 'static {

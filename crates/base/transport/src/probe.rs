@@ -7,7 +7,7 @@ use crate::connect_failure::ConnectFailure;
 /// The result of [`Transport::probe`](crate::Transport::probe).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Probe {
+pub enum PeerProbeOutcome {
     /// A process has proved that it has this identity.
     Reached {
         /// The id of the process.

@@ -29,12 +29,12 @@ pub struct PeerStatus {
     /// Bulk transfers that the peer refused because its buffer was full.
     pub bulks_refused: u64,
     /// The network path, if the transport can measure it.
-    pub path: Option<PathStatus>,
+    pub path: Option<NetworkPathStatus>,
 }
 
 /// Measurements of the network path to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PathStatus {
+pub struct NetworkPathStatus {
     /// The smoothed round-trip time.
     pub round_trip: Duration,
     /// The largest datagram that passes, in bytes.
@@ -43,7 +43,7 @@ pub struct PathStatus {
 
 /// The expiry times of certificates, each as the time since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CertificateEnds {
+pub struct CertificateExpiryTimes {
     /// When the node's own certificate expires.
     pub node: Duration,
     /// When the certificate of the cluster's certificate authority expires.

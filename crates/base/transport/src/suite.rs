@@ -5,15 +5,15 @@
 //! ```
 //! use std::{sync::Arc, time::Duration};
 //!
-//! use blockraft_transport::suite::{Fixture, Started};
+//! use blockraft_transport::suite::{Fixture, StartedTransport};
 //! use blockraft_transport::{Network, Peer};
 //!
 //! struct InProcess(Network);
 //!
 //! #[async_trait::async_trait]
 //! impl Fixture for InProcess {
-//!     async fn start(&self, peer: Peer) -> Started {
-//!         Started { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
+//!     async fn start(&self, peer: Peer) -> StartedTransport {
+//!         StartedTransport { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
 //!     }
 //!     async fn sleep(&self, time: Duration) {
 //!         tokio::time::sleep(time).await;
@@ -34,7 +34,7 @@ pub mod control;
 pub mod fixture;
 mod wait;
 
-pub use fixture::{Fixture, Started};
+pub use fixture::{Fixture, StartedTransport};
 
 /// Makes a `#[tokio::test]` of each check of the suite; see [`suite`](crate::suite) for an example.
 ///

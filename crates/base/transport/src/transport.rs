@@ -10,9 +10,9 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::connect_failure::ConnectFailure;
 use crate::peer::Peer;
-use crate::probe::Probe;
+use crate::probe::PeerProbeOutcome;
 use crate::send::SendError;
-use crate::status::{CertificateEnds, PeerStatus};
+use crate::status::{CertificateExpiryTimes, PeerStatus};
 
 /// Carries opaque frames between authenticated peers on two lanes that never delay each other.
 ///
@@ -124,13 +124,13 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// Finds out who responds at `address`, within a bounded time, and without affecting any connection.
     ///
     /// A node calls this before it records a new address for a member. A wrapper passes the call through.
-    async fn probe(&self, _address: &PeerAddress) -> Probe {
-        Probe::Unsupported
+    async fn probe(&self, _address: &PeerAddress) -> PeerProbeOutcome {
+        PeerProbeOutcome::Unsupported
     }
 
     /// The expiry times of the certificates that authenticate this node to its peers; `None` for a transport without
     /// certificates.
-    fn certificate_ends(&self) -> Option<CertificateEnds> {
+    fn certificate_ends(&self) -> Option<CertificateExpiryTimes> {
         None
     }
 

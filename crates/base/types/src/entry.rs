@@ -10,7 +10,7 @@ use crate::position::Position;
 
 /// The part of an entry seen by consensus: only the size and digest of the body.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct EntryHead {
+pub struct EntryMetadata {
     /// Term and index.
     pub position: Position,
     /// The purpose of the entry.
@@ -28,12 +28,12 @@ pub struct EntryHead {
 #[doc(alias = "LogEntry")]
 pub struct Entry {
     /// The part seen by consensus.
-    pub head: EntryHead,
+    pub head: EntryMetadata,
     /// The part seen by the state machine. Empty unless `head.kind` is [`EntryKind::Command`].
     pub body: Bytes,
 }
 
-impl EntryHead {
+impl EntryMetadata {
     /// Creates the head of the entry after the entry with the chain digest `previous`.
     #[inline]
     #[must_use]

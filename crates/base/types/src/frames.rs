@@ -19,5 +19,5 @@ pub mod kind;
 pub mod node;
 pub mod raft;
 
-pub use frame::{DecodeError, EncodeError, Frame, Prelude};
+pub use frame::{DecodeError, EncodeError, Frame, FramePrelude};
 pub use kind::{FrameKind, FrameLimits};

@@ -39,7 +39,7 @@ pub struct BootNonce(pub u64);
 /// A counter alone isn't enough: a late response to ticket 5 of the last boot would be taken for the response to ticket
 /// 5 of the current boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct RemoteTicket {
+pub struct RemoteRequestId {
     /// The requester's data directory.
     pub incarnation: Incarnation,
     /// The run of the requester's process.

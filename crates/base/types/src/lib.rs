@@ -4,7 +4,7 @@
 //!
 //! - identities: [`NodeId`], [`ClusterId`], [`Incarnation`]
 //! - log positions: [`Term`], [`LogIndex`], [`Position`]
-//! - the log itself: [`Entry`], [`EntryHead`]
+//! - the log itself: [`Entry`], [`EntryMetadata`]
 //! - the state that must survive a restart: [`HardState`]
 //! - the members of a group: [`Membership`]
 //! - messages between members, one struct per RPC of the Raft paper: [`Message`]
@@ -19,13 +19,13 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_types::{BodyDigest, ChainDigest, ClusterId, EntryHead, EntryKind, GroupId, LogIndex, Membership};
+//! use blockraft_types::{BodyDigest, ChainDigest, ClusterId, EntryMetadata, EntryKind, GroupId, LogIndex, Membership};
 //! use blockraft_types::{Incarnation, NodeId, Position, Term};
 //!
 //! let membership = Membership::of_voters([(NodeId(1), Incarnation::from_bytes([7; 16]))]);
 //! let genesis = ChainDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
 //! let body = b"put";
-//! let head = EntryHead::chained(
+//! let head = EntryMetadata::chained(
 //!     genesis,
 //!     Position { term: Term(1), index: LogIndex(1) },
 //!     EntryKind::Command,
@@ -59,20 +59,20 @@ pub mod session;
 
 pub use chain::ChainDigest;
 pub use digest::BodyDigest;
-pub use entry::{Entry, EntryHead};
+pub use entry::{Entry, EntryMetadata};
 pub use hard_state::HardState;
-pub use id::{BootNonce, ClusterId, GroupId, Incarnation, NodeId, RemoteTicket};
+pub use id::{BootNonce, ClusterId, GroupId, Incarnation, NodeId, RemoteRequestId};
 pub use import::ImportId;
 pub use kind::EntryKind;
-pub use lost_tail::LostTail;
+pub use lost_tail::LostLogTail;
 pub use membership::Membership;
-pub use membership_change::{ChangeRefusal, MembershipChange};
+pub use membership_change::{MembershipChange, MembershipChangeRefusal};
 pub use message::Message;
-pub use persist::{PersistNumber, PersistReceipt, PersistTicket};
+pub use persist::{PersistBatchNumber, PersistReceipt, PersistTicket};
 pub use position::{LogIndex, Position, Term};
 pub use request_sequencer::RequestSequencer;
 pub use role::Role;
-pub use session::{RequestId, Sequence, SessionId};
+pub use session::{RequestId, SessionId, SessionSequenceNumber};
 
 #[cfg(test)]
 mod tests;

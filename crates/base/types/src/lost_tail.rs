@@ -7,7 +7,7 @@ use crate::position::{LogIndex, Term};
 /// The loss of durable entries from the end of a log, while term and vote remain: the disk ignored a sync, or a file
 /// was truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct LostTail {
+pub struct LostLogTail {
     /// The latest term seen by the member when the loss was noticed. Every message of the member about the lost entries
     /// carried this term or an earlier term.
     pub term: Term,
@@ -15,7 +15,7 @@ pub struct LostTail {
     pub index: LogIndex,
 }
 
-impl LostTail {
+impl LostLogTail {
     /// Whether a log with an entry of `term` has recovered all lost entries that are still needed.
     ///
     /// This is the case if `term` is later than every term in which the member sent messages about the lost entries.

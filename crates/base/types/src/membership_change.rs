@@ -42,7 +42,7 @@ pub enum MembershipChange {
 /// No entry was appended, so a retry is safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Error)]
 #[non_exhaustive]
-pub enum ChangeRefusal {
+pub enum MembershipChangeRefusal {
     /// This member is not the leader: ask the leader, if known.
     #[error("this member does not lead")]
     NotLeader {

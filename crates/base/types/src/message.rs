@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::chain::ChainDigest;
-use crate::entry::EntryHead;
+use crate::entry::EntryMetadata;
 use crate::position::{LogIndex, Position, Term};
 
 /// Any message between two members of a group.
@@ -36,7 +36,7 @@ pub enum Message {
 
 /// The round of an election (thesis 9.6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Ballot {
+pub enum ElectionPhase {
     /// "Would you vote for me in this term?" Changes no member's term or vote.
     PreVote,
     /// A real vote, at most one per member and term.
@@ -62,7 +62,7 @@ pub struct RequestVote {
     /// The requested term: the candidate's own term, or for a pre-vote the next term.
     pub term: Term,
     /// The round of the election.
-    pub ballot: Ballot,
+    pub ballot: ElectionPhase,
     /// The candidate's campaign.
     pub campaign: CampaignId,
     /// The reason for the campaign.
@@ -86,7 +86,7 @@ pub struct RequestVoteReply {
     /// The requested term if the vote is granted; otherwise the voter's own term, which may be higher or lower.
     pub term: Term,
     /// The round of the request.
-    pub ballot: Ballot,
+    pub ballot: ElectionPhase,
     /// The campaign of the request.
     pub campaign: CampaignId,
     /// Whether the vote is granted.
@@ -98,7 +98,7 @@ pub struct RequestVoteReply {
 /// The leader increments the number when it returns to probing, so that responses to earlier messages can't change the
 /// follower's progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct StreamEpoch(pub u64);
+pub struct ReplicationStreamEpoch(pub u64);
 
 /// AppendEntries (Raft paper, section 5.3).
 ///
@@ -108,13 +108,13 @@ pub struct AppendEntries {
     /// The leader's term.
     pub term: Term,
     /// The replication stream of the message.
-    pub stream: StreamEpoch,
+    pub stream: ReplicationStreamEpoch,
     /// The position of the entry before the first entry in `heads`.
     pub prev: Position,
     /// The chain digest of the entry at `prev`.
     pub prev_chain: ChainDigest,
     /// The heads of the entries, contiguous from `prev.index + 1`; none in a bare probe.
-    pub heads: Vec<EntryHead>,
+    pub heads: Vec<EntryMetadata>,
     /// The leader's commit index. The receiver limits the value to the last entry proved by this message.
     pub leader_commit: LogIndex,
 }
@@ -153,7 +153,7 @@ pub struct AppendEntriesReply {
     /// The follower's term; higher than the request's when the sender is a former leader.
     pub term: Term,
     /// The stream of the request.
-    pub stream: StreamEpoch,
+    pub stream: ReplicationStreamEpoch,
     /// Whether the logs match.
     pub verdict: AppendVerdict,
 }
@@ -212,7 +212,7 @@ pub struct InstallSnapshot {
     /// The leader's term.
     pub term: Term,
     /// The replication stream of the message.
-    pub stream: StreamEpoch,
+    pub stream: ReplicationStreamEpoch,
     /// The last entry the leader can't send any more. The entry is committed; a snapshot of this or any later entry is
     /// sufficient.
     pub least: Position,
@@ -226,7 +226,7 @@ pub struct InstallSnapshotReply {
     /// The follower's term; higher than the request's when the sender is a former leader.
     pub term: Term,
     /// The stream of the request.
-    pub stream: StreamEpoch,
+    pub stream: ReplicationStreamEpoch,
     /// The last committed entry covered durably by the follower's snapshot and log.
     pub last: Position,
 }

@@ -11,7 +11,7 @@ use crate::id::GroupId;
 ///
 /// Batches of a group become durable in ascending order, so a receipt covers all earlier batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct PersistNumber(pub u64);
+pub struct PersistBatchNumber(pub u64);
 
 /// The ticket for a batch, passed to the log store.
 ///
@@ -20,21 +20,21 @@ pub struct PersistNumber(pub u64);
 #[must_use = "the core waits for the receipt of every ticket that it hands out"]
 pub struct PersistTicket {
     group: GroupId,
-    number: PersistNumber,
+    number: PersistBatchNumber,
 }
 
 /// The proof that a batch and all earlier batches are durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PersistReceipt {
     group: GroupId,
-    number: PersistNumber,
+    number: PersistBatchNumber,
 }
 
 impl PersistTicket {
     /// Creates the ticket for a batch.
     ///
     /// Only the core calls this function, never a log store.
-    pub const fn new(group: GroupId, number: PersistNumber) -> Self {
+    pub const fn new(group: GroupId, number: PersistBatchNumber) -> Self {
         Self { group, number }
     }
 
@@ -46,7 +46,7 @@ impl PersistTicket {
 
     /// The batch's number.
     #[must_use]
-    pub const fn number(&self) -> PersistNumber {
+    pub const fn number(&self) -> PersistBatchNumber {
         self.number
     }
 
@@ -68,7 +68,7 @@ impl PersistReceipt {
 
     /// The last durable batch; all earlier batches are durable too.
     #[must_use]
-    pub const fn number(&self) -> PersistNumber {
+    pub const fn number(&self) -> PersistBatchNumber {
         self.number
     }
 }

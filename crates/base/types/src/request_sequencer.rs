@@ -2,13 +2,13 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::session::{PENDING_COMMANDS_MAX, RequestId, Sequence, SessionId};
+use crate::session::{PENDING_COMMANDS_MAX, RequestId, SessionId, SessionSequenceNumber};
 
 /// Numbers the commands of a session and tracks those that still wait for a response.
 ///
 /// # Examples
 /// ```
-/// use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
+/// use blockraft_types::{LogIndex, SessionSequenceNumber, SessionId, RequestSequencer};
 ///
 /// let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(7), number: 0 });
 /// let first = turns.begin(1).unwrap();
@@ -22,16 +22,16 @@ use crate::session::{PENDING_COMMANDS_MAX, RequestId, Sequence, SessionId};
 #[derive(Clone, Debug)]
 pub struct RequestSequencer {
     session: SessionId,
-    next: Sequence,
+    next: SessionSequenceNumber,
     /// The first number of each open batch.
-    open: BTreeSet<Sequence>,
+    open: BTreeSet<SessionSequenceNumber>,
 }
 
 impl RequestSequencer {
     /// Creates the sequencer of a newly opened session.
     #[must_use]
     pub const fn new(session: SessionId) -> Self {
-        Self { session, next: Sequence(1), open: BTreeSet::new() }
+        Self { session, next: SessionSequenceNumber(1), open: BTreeSet::new() }
     }
 
     /// The session.
@@ -45,7 +45,7 @@ impl RequestSequencer {
     /// Returns `None` if more than [`PENDING_COMMANDS_MAX`] numbers would lie between the first pending command and the
     /// end of the batch. A batch longer than that limit can therefore never begin.
     #[must_use]
-    pub fn begin(&mut self, commands: u64) -> Option<Sequence> {
+    pub fn begin(&mut self, commands: u64) -> Option<SessionSequenceNumber> {
         let end = self.next.plus(commands.max(1));
         if end.since(self.first_pending()) > PENDING_COMMANDS_MAX {
             return None;
@@ -60,7 +60,7 @@ impl RequestSequencer {
     /// The batch may be sent repeatedly; call this function each time so that the id reports which responses have
     /// arrived since.
     #[must_use]
-    pub fn request_id(&self, first: Sequence) -> RequestId {
+    pub fn request_id(&self, first: SessionSequenceNumber) -> RequestId {
         RequestId { session: self.session, sequence: first, first_unanswered: self.first_pending().min(first) }
     }
 
@@ -68,11 +68,11 @@ impl RequestSequencer {
     ///
     /// Once a later command of the session is executed, any command of this batch that hasn't been executed yet never
     /// will be.
-    pub fn end(&mut self, first: Sequence) {
+    pub fn end(&mut self, first: SessionSequenceNumber) {
         self.open.remove(&first);
     }
 
-    fn first_pending(&self) -> Sequence {
+    fn first_pending(&self) -> SessionSequenceNumber {
         self.open.first().copied().unwrap_or(self.next)
     }
 }

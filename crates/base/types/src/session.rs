@@ -24,7 +24,7 @@ pub struct SessionId {
 ///
 /// Numbers only grow; gaps are allowed.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Sequence(pub u64);
+pub struct SessionSequenceNumber(pub u64);
 
 /// The identity of a command in a session, the same for all repetitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -32,13 +32,13 @@ pub struct RequestId {
     /// The session.
     pub session: SessionId,
     /// The number of the command.
-    pub sequence: Sequence,
+    pub sequence: SessionSequenceNumber,
     /// The first command still waiting for an outcome. The client has received or given up all earlier outcomes, so
     /// earlier commands are never executed any more. At most `sequence`.
-    pub first_unanswered: Sequence,
+    pub first_unanswered: SessionSequenceNumber,
 }
 
-impl Sequence {
+impl SessionSequenceNumber {
     /// This number plus `further`.
     ///
     /// Saturates: no client counts that far, and a hostile `u64::MAX` must not wrap.
@@ -74,13 +74,13 @@ impl fmt::Debug for SessionId {
     }
 }
 
-impl fmt::Display for Sequence {
+impl fmt::Display for SessionSequenceNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.0, f)
     }
 }
 
-impl fmt::Debug for Sequence {
+impl fmt::Debug for SessionSequenceNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{}", self.0)
     }

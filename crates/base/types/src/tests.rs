@@ -7,8 +7,8 @@ use alloc::string::ToString;
 use proptest::prelude::*;
 
 use crate::{
-    BodyDigest, ChainDigest, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId,
-    PersistNumber, PersistTicket, Position, RequestSequencer, Sequence, SessionId, Term, session,
+    BodyDigest, ChainDigest, ClusterId, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex, Membership, NodeId,
+    PersistBatchNumber, PersistTicket, Position, RequestSequencer, SessionId, SessionSequenceNumber, Term, session,
 };
 
 fn membership(voters: u64) -> Membership {
@@ -58,8 +58,8 @@ fn who_went_and_was_not_replaced_is_removed_for_ever() {
 
 #[test]
 fn a_ticket_becomes_the_receipt_of_its_own_batch() {
-    let receipt = PersistTicket::new(GroupId(4), PersistNumber(8)).redeem();
-    assert_eq!((receipt.group(), receipt.number()), (GroupId(4), PersistNumber(8)));
+    let receipt = PersistTicket::new(GroupId(4), PersistBatchNumber(8)).redeem();
+    assert_eq!((receipt.group(), receipt.number()), (GroupId(4), PersistBatchNumber(8)));
 }
 
 #[test]
@@ -97,13 +97,13 @@ proptest! {
     fn any_change_of_an_entry_changes_its_chain(term in 0u64..9, index in 0u64..9, body in prop::collection::vec(any::<u8>(), 0..9)) {
         let genesis = ChainDigest::genesis(ClusterId::from_bytes([0; 16]), GroupId(0), &membership(1));
         let position = Position { term: Term(term), index: LogIndex(index) };
-        let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+        let head = EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
         prop_assert!(head.follows(genesis));
         for other in [
-            EntryHead { position: Position { term: Term(term + 1), ..position }, ..head.clone() },
-            EntryHead { position: Position { index: LogIndex(index + 1), ..position }, ..head.clone() },
-            EntryHead { kind: EntryKind::Blank, ..head.clone() },
-            EntryHead { body_bytes: head.body_bytes + 1, ..head.clone() },
+            EntryMetadata { position: Position { term: Term(term + 1), ..position }, ..head.clone() },
+            EntryMetadata { position: Position { index: LogIndex(index + 1), ..position }, ..head.clone() },
+            EntryMetadata { kind: EntryKind::Blank, ..head.clone() },
+            EntryMetadata { body_bytes: head.body_bytes + 1, ..head.clone() },
         ] {
             prop_assert!(!other.follows(genesis));
         }
@@ -152,12 +152,12 @@ fn a_session_has_so_many_pending_commands_and_no_more() {
     assert_eq!(sequencer.begin(session::PENDING_COMMANDS_MAX + 1), None);
     let first = sequencer.begin(1).unwrap();
     let rest = sequencer.begin(session::PENDING_COMMANDS_MAX - 1).unwrap();
-    assert_eq!((first, rest, sequencer.begin(1)), (Sequence(1), Sequence(2), None));
+    assert_eq!((first, rest, sequencer.begin(1)), (SessionSequenceNumber(1), SessionSequenceNumber(2), None));
     sequencer.end(rest);
     assert_eq!(sequencer.begin(1), None, "the first one is unanswered");
     sequencer.end(first);
     let next = sequencer.begin(1).unwrap();
-    assert_eq!(next, Sequence(session::PENDING_COMMANDS_MAX + 1));
+    assert_eq!(next, SessionSequenceNumber(session::PENDING_COMMANDS_MAX + 1));
     assert_eq!(
         (sequencer.request_id(next).first_unanswered, sequencer.request_id(next).plus(3).sequence),
         (next, next.plus(3))

@@ -10,22 +10,22 @@ use std::path::{Path, PathBuf, absolute};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::disk::{AddPathError, FileCache, ReadPathError, insert_changed, insert_path, measure};
 use blockraft_files::{
-    AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
-    add_file_with, write,
+    AddedEntry, AddedTree, BlockAccess, BlockSink, DiscardingBlockAccess, EntryKind, TreeBuilder, TreeError,
+    TreeOptions, add_file_with, write,
 };
 use blockraft_input::escape::escaped;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::json;
 
-use crate::commands::add::shape::ShapeArguments;
+use crate::commands::add::shape::DagLayoutArguments;
 use crate::commands::full_disks;
 use crate::commands::pin::NAME_BYTES_MAX;
 use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
 use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::import_session::ImportSession;
 use crate::output::{Output, OutputFormat};
@@ -82,17 +82,17 @@ pub(crate) struct AddArguments {
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
     quiet: bool,
     #[command(flatten)]
-    shape: ShapeArguments,
+    shape: DagLayoutArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn upload(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let paths = if arguments.paths.is_empty() { vec![PathBuf::from("-")] } else { arguments.paths.clone() };
     if arguments.reference.is_some() && paths.len() > 1 && !arguments.wrap_with_directory {
         return Err(CommandError::usage(
@@ -117,7 +117,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
         output.warn("a member has blocks without a good copy, so --cache is ignored and all files are read again");
         cache = None;
     }
-    let access: &dyn BlockAccess = client.as_ref().map_or(&HashOnly, |client| client);
+    let access: &dyn BlockAccess = client.as_ref().map_or(&DiscardingBlockAccess, |client| client);
     let session = match &client {
         Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
             let expires = arguments.expires.unwrap_or(Expiry::Never).resolve(client).await?;
@@ -152,9 +152,9 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
     // Pin before printing, because the reader of the output may close the pipe after the first line.
     let exit = match session {
         Some(session) => session.pin(&roots, output).await,
-        None => Exit::Done,
+        None => CliExitCode::Done,
     };
-    if let (Some(client), Some(_), Exit::Done) = (&client, &arguments.reference, exit) {
+    if let (Some(client), Some(_), CliExitCode::Done) = (&client, &arguments.reference, exit) {
         site::warn(client, &entries, output).await;
     }
     if let Some((files, bytes)) = cache.as_ref().map(FileCache::reused).filter(|_| !arguments.quiet) {

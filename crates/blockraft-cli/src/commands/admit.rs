@@ -3,14 +3,14 @@
 use blockraft_client::{ChangeMembersError, ClientConfig, MemberAddress};
 use blockraft_input::escape::escaped;
 use blockraft_input::value;
-use blockraft_server::{AdmitError, AdmittedMember, address, admit};
+use blockraft_server::{AdmitMemberError, AdmittedMember, address, admit};
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::copying;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, of_unavailable};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
@@ -18,29 +18,29 @@ use crate::output::Output;
 pub(crate) struct AdmitArguments {
     /// The name or HOST:PORT of the waiting member, as given to `serve --members`
     #[arg(value_name = "MEMBER", value_parser = parse_waiting)]
-    waiting: WaitingMember,
+    waiting: MemberAwaitingAdmission,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
 #[derive(Clone, Debug)]
-enum WaitingMember {
+enum MemberAwaitingAdmission {
     At(PeerAddress),
     Named(String),
 }
 
-fn parse_waiting(text: &str) -> Result<WaitingMember, address::AddressError> {
+fn parse_waiting(text: &str) -> Result<MemberAwaitingAdmission, address::AddressError> {
     match text.contains(':') {
-        true => address::parse(text).map(WaitingMember::At),
-        false => Ok(WaitingMember::Named(value::clean(text).to_lowercase())),
+        true => address::parse(text).map(MemberAwaitingAdmission::At),
+        false => Ok(MemberAwaitingAdmission::Named(value::clean(text).to_lowercase())),
     }
 }
 
-pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let AdmitArguments { waiting, connection } = arguments;
     let address = match waiting {
-        WaitingMember::At(address) => address,
-        WaitingMember::Named(name) => address_of(&name, &connection).await?,
+        MemberAwaitingAdmission::At(address) => address,
+        MemberAwaitingAdmission::Named(name) => address_of(&name, &connection).await?,
     };
     let config = ClientConfig { prefer: connection.preferred().await?, ..connection.config()? };
     let admitted = copying::report_during(Box::pin(admit(&config, &address)), &connection, output).await;
@@ -67,7 +67,7 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
     output.remark(
         "run `blockraft members save` for each client directory, except this one and those on the members' volumes",
     );
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<PeerAddress, CommandError> {
@@ -79,22 +79,24 @@ async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<Peer
     Err(CommandError::usage(message).hint("use HOST:PORT, and give all members the same --members"))
 }
 
-fn failure(address: &PeerAddress, error: &AdmitError) -> CommandError {
+fn failure(address: &PeerAddress, error: &AdmitMemberError) -> CommandError {
     let failure = CommandError::failed(format_args!("admitting {address}"), error);
     match error {
-        AdmitError::Connect(error) => CommandError::connect(error),
-        AdmitError::NoNewcomer(_) => failure.hint("start the member there first, with `blockraft serve --members`"),
-        AdmitError::Change(ChangeMembersError::Unknown { .. }) => {
-            CommandError { exit: Exit::Unknown, ..failure }.hint(AGAIN)
+        AdmitMemberError::Connect(error) => CommandError::connect(error),
+        AdmitMemberError::NoNewcomer(_) => {
+            failure.hint("start the member there first, with `blockraft serve --members`")
         }
-        AdmitError::Change(ChangeMembersError::Unavailable(why)) => {
+        AdmitMemberError::Change(ChangeMembersError::Unknown { .. }) => {
+            CommandError { exit: CliExitCode::Unknown, ..failure }.hint(AGAIN)
+        }
+        AdmitMemberError::Change(ChangeMembersError::Unavailable(why)) => {
             CommandError { exit: of_unavailable(why), ..failure }.hint(AGAIN)
         }
-        AdmitError::Change(ChangeMembersError::LastCopy { .. }) => failure.hint(
+        AdmitMemberError::Change(ChangeMembersError::LastCopy { .. }) => failure.hint(
             "start the old member with its volume, or store the data again; to give the data up, first run \
              `blockraft members remove --accept-data-loss` with the old member's id",
         ),
-        AdmitError::TimedOut => failure.hint(AGAIN),
+        AdmitMemberError::TimedOut => failure.hint(AGAIN),
         _ => failure,
     }
 }

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::output::Output;
 use crate::validity;
 use crate::value_parsers;
@@ -49,7 +49,7 @@ struct AuthorityArgument {
     ca: PathBuf,
 }
 
-pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let failed = |error: CertificateError| CommandError::certificate(&error);
     let (AuthorityCommand::Renew(RenewArguments { authority })
     | AuthorityCommand::Retire(RetireArguments { authority, .. })) = &command;
@@ -88,7 +88,7 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
             output.remark(WITH_A_SECRET);
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Checks that the user's own client certificate doesn't need the old authority.
@@ -98,7 +98,7 @@ fn check_client(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(
     }
     let message = "this client's certificate was signed by the old authority (CA)".to_owned();
     let hint = "nothing was changed; give it a new one with `blockraft client renew --client DIR`".to_owned();
-    Err(CommandError::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
 /// Checks that every member can do without the old authority.
@@ -119,7 +119,7 @@ async fn check_members(dir: &CaDirectory, connection: &ConnectionArguments) -> R
     let message = format!("some members still need the old CA, or can't be reached: {}", failed.join("; "));
     let hint = "nothing was changed; `blockraft members renew` gives a member a certificate from the new CA, and \
         `blockraft members remove` removes a lost member";
-    Err(CommandError::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
 /// Checks that member and client accept each other without the old authority.

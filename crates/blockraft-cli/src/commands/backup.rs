@@ -13,7 +13,7 @@ mod verify;
 
 use clap::Subcommand;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 /// Make, check and restore backups in a folder or an S3 bucket.
@@ -36,7 +36,7 @@ pub(crate) enum BackupCommand {
     Keygen(keygen::KeygenArguments),
 }
 
-pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         BackupCommand::Create(arguments) => create::run(arguments, output).await,
         BackupCommand::Ls(arguments) => ls::run(arguments, output).await,

@@ -10,14 +10,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::Multihash;
 use blockraft_client::status::furthest;
-use blockraft_client::{Client, PutTimes, StageTimes};
+use blockraft_client::{Client, PutStageDurations, PutStageLatencies};
 use blockraft_types::NodeId;
 use clap::Args;
 use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::stage_times::{self, ms};
@@ -48,7 +48,7 @@ pub(crate) struct BenchArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let clients = connect(&arguments.connection).await?;
     let nodes: Vec<NodeId> = clients.iter().flat_map(Client::members).map(|member| member.node).collect();
     let nodes: Vec<NodeId> = BTreeSet::from_iter(nodes).into_iter().collect();
@@ -86,7 +86,7 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
         output.complain(format_args!("{left} of the blocks that were put could not be deleted again"));
     }
     join_all(load.clients.iter().map(Client::close)).await;
-    Ok(if left > 0 || put.failed + got.failed > 0 { Exit::Failed } else { Exit::Done })
+    Ok(if left > 0 || put.failed + got.failed > 0 { CliExitCode::Failed } else { CliExitCode::Done })
 }
 
 /// Connects a client to every reachable member, to spread the load like many clients with randomly chosen members.
@@ -109,7 +109,7 @@ async fn leader(clients: &[Client]) -> Option<NodeId> {
     furthest(&statuses)?.groups.first()?.leader
 }
 
-async fn put_times(clients: &[Client], nodes: &[NodeId]) -> BTreeMap<NodeId, PutTimes> {
+async fn put_times(clients: &[Client], nodes: &[NodeId]) -> BTreeMap<NodeId, PutStageLatencies> {
     let Some(client) = clients.first() else { return BTreeMap::new() };
     let asking = nodes.iter().map(|node| async { (*node, client.put_times_of(*node).await) });
     let responses = join_all(asking).await.into_iter();
@@ -117,10 +117,13 @@ async fn put_times(clients: &[Client], nodes: &[NodeId]) -> BTreeMap<NodeId, Put
 }
 
 /// The stage times between two reports, for nodes in both reports.
-fn since(before: &BTreeMap<NodeId, PutTimes>, after: &BTreeMap<NodeId, PutTimes>) -> BTreeMap<NodeId, NodeTimes> {
-    let of_node = |(node, now): (&NodeId, &PutTimes)| {
+fn since(
+    before: &BTreeMap<NodeId, PutStageLatencies>,
+    after: &BTreeMap<NodeId, PutStageLatencies>,
+) -> BTreeMap<NodeId, NodeTimes> {
+    let of_node = |(node, now): (&NodeId, &PutStageLatencies)| {
         let earlier = &before.get(node)?.stages;
-        let since = |now: &StageTimes| {
+        let since = |now: &PutStageDurations| {
             let earlier = earlier.iter().find(|earlier| earlier.stage == now.stage)?;
             Some((now.stage.clone(), now.times.since(&earlier.times)))
         };

@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use crate::commands::get::{RequestedBlocks, get_blocks};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::{output_file, value_parsers};
 
@@ -33,7 +33,7 @@ pub(crate) enum BlockCommand {
     },
 }
 
-pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let BlockCommand::Get { cids, output: to, force, consistency, connection } = command;
     let blocks = RequestedBlocks { cids: &cids, consistency: consistency.get() };
     get_blocks(&blocks, to.as_deref(), output_file::existing(force), &connection, output).await

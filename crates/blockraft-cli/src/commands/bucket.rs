@@ -15,12 +15,12 @@ use serde_json::json;
 use crate::commands::stat::{self, StatResult};
 use crate::commands::status::responses::{buckets, newest_bucket};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::value_parsers;
 
 use self::request::ask;
-use self::work::{BucketWork, WorkArguments};
+use self::work::{BucketWork, BucketWorkArguments};
 
 /// Keep the bulk of the blocks in an S3 bucket. Every command is safe to repeat.
 #[derive(Debug, Subcommand)]
@@ -43,7 +43,7 @@ pub(crate) enum BucketCommand {
     Status(ConnectionArguments),
     /// Save the current state to the bucket, so that `backup restore` can recover from the loss of all members
     #[command(after_help = WORK_HELP)]
-    Checkpoint(WorkArguments),
+    Checkpoint(BucketWorkArguments),
     /// Erase the data of all deleted blocks from the bucket now
     #[command(after_help = [PURGE_HELP, WORK_HELP].join("\n\n"))]
     Purge {
@@ -51,11 +51,11 @@ pub(crate) enum BucketCommand {
         #[arg(value_name = "CID", value_parser = parse_cid)]
         cids: Vec<Cid>,
         #[command(flatten)]
-        work: WorkArguments,
+        work: BucketWorkArguments,
     },
     /// Download all blocks to every member, and stop using the bucket
     #[command(after_help = [DETACH_HELP, WORK_HELP].join("\n\n"))]
-    Detach(WorkArguments),
+    Detach(BucketWorkArguments),
     /// Allow deleting objects written before a forced recovery or a takeover. May destroy data of the lost members
     #[command(after_help = [ADOPT_DANGER, ADOPT_HELP].join("\n\n"))]
     Adopt(AdoptArguments),
@@ -89,7 +89,7 @@ pub(crate) struct AdoptArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let connection = match &command {
         BucketCommand::Adopt(AdoptArguments { accept_data_loss: false, .. }) => {
             let refusal = CommandError::usage(format!("nothing was changed. {ADOPT_DANGER}"));
@@ -106,7 +106,7 @@ pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<E
     let client = connection.connect().await?;
     let ended = carry_out(&client, command, output).await;
     client.close().await;
-    ended.map(|()| Exit::Done)
+    ended.map(|()| CliExitCode::Done)
 }
 
 async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output) -> Result<(), CommandError> {
@@ -200,8 +200,10 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
             Ok(())
         });
     let (exit, hint) = match looked.await? {
-        Exit::Done | Exit::Absent if !is_any_present => return Ok(()),
-        Exit::Done | Exit::Absent => (Exit::Failed, "remove the pins of these blocks, then use `blockraft rm CID`"),
+        CliExitCode::Done | CliExitCode::Absent if !is_any_present => return Ok(()),
+        CliExitCode::Done | CliExitCode::Absent => {
+            (CliExitCode::Failed, "remove the pins of these blocks, then use `blockraft rm CID`")
+        }
         exit => (exit, "repeat the command"),
     };
     Err(CommandError::new(exit, "the purge wasn't started").hint(hint))

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use blockraft_client::{CanStop, StopVerdict};
+use blockraft_client::{CanStopDecision, StopSafetyVerdict};
 use blockraft_protocol::health::{HealthProblem, ProblemKind};
 use blockraft_server::internal::recorded_names;
 use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
-use crate::member_name::IdOrName;
+use crate::exit::{CliExitCode, CommandError};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -19,7 +19,7 @@ use crate::value_parsers;
 pub(crate) struct CanStopArguments {
     /// The member to stop, by id or name
     #[arg(value_name = "MEMBER")]
-    member: IdOrName,
+    member: MemberIdOrName,
     /// How long to wait for the member to become safe to stop
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = value_parsers::seconds(1..=86_400))]
     wait: u64,
@@ -27,18 +27,18 @@ pub(crate) struct CanStopArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let node = arguments.connection.id_of(&arguments.member).await?;
     let client = arguments.connection.connect().await?;
     let names = recorded_names(&client).await;
     let label = names.label(node);
-    let CanStop { verdict, health, .. } =
+    let StopSafetyVerdict { verdict, health, .. } =
         client.can_stop_named(node, Duration::from_secs(arguments.wait), &names).await;
     client.close().await;
     let reasons = match verdict {
-        StopVerdict::Yes => Vec::new(),
-        StopVerdict::NotNow(reasons) => reasons,
-        StopVerdict::NoMember => {
+        CanStopDecision::Yes => Vec::new(),
+        CanStopDecision::NotNow(reasons) => reasons,
+        CanStopDecision::NoMember => {
             return Err(
                 CommandError::usage(format!("node {node} is not a member")).hint("see `blockraft members list`")
             );
@@ -51,13 +51,13 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
     let lines = reasons.join("\n  ");
     let (exit, text) = match reasons.is_empty() {
         true if is_impaired => {
-            (Exit::Done, format!("yes: stopping {label} makes nothing worse, but {}", health.summary()))
+            (CliExitCode::Done, format!("yes: stopping {label} makes nothing worse, but {}", health.summary()))
         }
-        true => (Exit::Done, format!("yes: the cluster works without {label}")),
+        true => (CliExitCode::Done, format!("yes: the cluster works without {label}")),
         false if is_down => {
-            (Exit::Failed, format!("no: {label} does not respond, and the cluster may need it\n  {lines}"))
+            (CliExitCode::Failed, format!("no: {label} does not respond, and the cluster may need it\n  {lines}"))
         }
-        false => (Exit::Failed, format!("no: keep {label} running\n  {lines}")),
+        false => (CliExitCode::Failed, format!("no: keep {label} running\n  {lines}")),
     };
     output.line(text, || json!({ "node": node.0, "can_stop": reasons.is_empty(), "reasons": reasons }))?;
     Ok(exit)

@@ -7,7 +7,7 @@ use clap::Args;
 use futures::StreamExt;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::output::{Output, OutputFormat};
 use crate::size;
@@ -33,7 +33,7 @@ pub(crate) struct CatArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     if output.format() == OutputFormat::Json {
         return Err(CommandError::usage("--json can't be used here, because the file is written to standard output"));
     }
@@ -48,7 +48,7 @@ pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<
     }
     drop(pieces);
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 const AFTER_HELP: &str = "\

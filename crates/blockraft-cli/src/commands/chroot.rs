@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::commands::pin::{failure, open_import};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::migration::mfs::{ATTEMPTS_MAX, publish};
 use crate::output::Output;
@@ -28,7 +28,7 @@ pub(crate) struct ChrootArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     if !arguments.confirm {
         return Err(CommandError::usage(
             "this replaces all MFS content, which may then be garbage collected; add --confirm",
@@ -44,7 +44,7 @@ pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Resu
     if let Some(before) = before.filter(|before| *before != root) {
         output.remark(format_args!("The root before was {before}."));
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Returns the previous root and the new one.
@@ -58,7 +58,7 @@ async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid
         }
     }
     let message = "other clients keep changing MFS; stop them, and try again".to_owned();
-    Err(CommandError::new(Exit::Failed, message))
+    Err(CommandError::new(CliExitCode::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

@@ -9,7 +9,7 @@ use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::validity;
 use crate::value_parsers;
@@ -61,7 +61,7 @@ struct AuthorityArgument {
     ca: PathBuf,
 }
 
-pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let (ClientCommand::Issue(IssueArguments { authority, .. })
     | ClientCommand::Renew(RenewArguments { authority, .. })
     | ClientCommand::List(ListArguments { authority })) = command;
@@ -96,7 +96,7 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
             );
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn name(text: &str) -> Result<ClientName, String> {

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::commands::pin;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 
 #[derive(Debug, Subcommand)]
@@ -56,7 +56,7 @@ pub(crate) struct KeyArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = match command {
         ClusterCommand::Set { of, .. } | ClusterCommand::Unset(of) | ClusterCommand::Get(of) => &of.connection,
         ClusterCommand::Ls { connection } => connection,
@@ -73,7 +73,7 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
     done
 }
 
-async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let value = if is_denylist(key) { read_list(value)? } else { value.to_owned() };
     // A failed download or an unset shell variable must not clear a denylist, or remove all sites.
     if value.trim().is_empty() {
@@ -92,7 +92,7 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
         cluster_settings::set(client, key, &value).await.map_err(failure)?;
     }
     output.line(format_args!("{key}  set"), || json!({ "key": key, "outcome": "set" }))?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Output) -> Result<(), CommandError> {
@@ -127,7 +127,7 @@ async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, outp
     }
 }
 
-async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match key {
         SITES => cluster_settings::add_sites(client, value).await.map_err(failure)?,
         _ if key.starts_with(DENYLIST) => {
@@ -141,7 +141,7 @@ async fn append(client: &Client, key: &str, value: &str, output: &mut Output) ->
         _ => return Err(CommandError::usage("--append works only with http_denylist and http_sites")),
     }
     output.line(format_args!("{key}  appended"), || json!({ "key": key, "outcome": "appended" }))?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Reads the lists of `[NAME=]FILE` arguments, by key.
@@ -178,16 +178,16 @@ fn read_list(typed: &str) -> Result<String, CommandError> {
     read.map_err(|error| failed(&file.display(), error))
 }
 
-async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let old = if is_denylist(key) { current_denylist(client, key).await? } else { None };
     let existed = cluster_settings::unset(client, key).await.map_err(failure)?;
     warn_of_lifted_takedowns(old.map(|old| old.denials_dropped_by(&Denylist::default())), "", output);
-    let (word, exit) = if existed { ("unset", Exit::Done) } else { ("not set", Exit::Absent) };
+    let (word, exit) = if existed { ("unset", CliExitCode::Done) } else { ("not set", CliExitCode::Absent) };
     output.line(format_args!("{key}  {word}"), || json!({ "key": key, "outcome": word }))?;
     Ok(exit)
 }
 
-async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn get(client: &Client, key: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
         // The operator needs the appended rules in order to replace the unreadable list.
@@ -207,11 +207,11 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Co
         }
         (OutputFormat::Text, Some(value)) => output.line(value, || Value::Null)?,
     }
-    Ok(if value.is_some() { Exit::Done } else { Exit::Absent })
+    Ok(if value.is_some() { CliExitCode::Done } else { CliExitCode::Absent })
 }
 
-async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError> {
-    let mut exit = Exit::Done;
+async fn list(client: &Client, output: &mut Output) -> Result<CliExitCode, CommandError> {
+    let mut exit = CliExitCode::Done;
     let named = cluster_settings::named_denylists(client).await.map_err(|error| pin::failure(&error))?;
     let mut values: BTreeMap<&str, _> = cluster_settings::list(client).await.map_err(|error| pin::failure(&error))?;
     for key in &named {
@@ -227,7 +227,7 @@ async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError
             }
             Err(error) => {
                 output.complain(error);
-                exit = Exit::Failed;
+                exit = CliExitCode::Failed;
             }
         }
     }
@@ -243,7 +243,7 @@ pub(crate) fn failure(error: ClusterSettingError) -> CommandError {
     match error {
         ClusterSettingError::Cluster(error) => pin::failure(&error),
         ClusterSettingError::Invalid(problem) => CommandError::usage(problem),
-        other => CommandError::new(Exit::Failed, other.to_string()),
+        other => CommandError::new(CliExitCode::Failed, other.to_string()),
     }
 }
 

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::commands::cluster_config::{self, ClusterCommand};
 use crate::commands::serve::{ServeArguments, StartOptions};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]
@@ -21,7 +21,7 @@ pub(crate) enum ConfigCommand {
     Cluster(ClusterCommand),
 }
 
-pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let start = match command {
         ConfigCommand::Show(arguments) | ConfigCommand::Check(arguments) => StartOptions::of(arguments)?,
         ConfigCommand::Cluster(command) => return cluster_config::run(command, output).await,
@@ -41,7 +41,7 @@ pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<
             output.remark(format_args!("To change settings, create {}.", start.settings_path().display()));
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn show(ReportedSetting { key, value, source, .. }: &ReportedSetting, output: &mut Output) -> Result<(), CommandError> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::cid::ParseCodecError;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_client::ClientAccess;
+use blockraft_client::ClientWithConsistency;
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::dag::value::Value;
 use blockraft_files::dag::{codec, dag_jose, dag_json};
@@ -16,7 +16,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::file_failure::file_failure;
 use crate::output::{Output, visible_json};
 use crate::value_parsers;
@@ -70,14 +70,14 @@ fn codec_named(text: &str) -> Result<Codec, ParseCodecError> {
     }
 }
 
-pub(crate) async fn run(command: DagCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: DagCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         DagCommand::Get(arguments) => get(arguments, output).await,
         DagCommand::Put(arguments) => put(arguments, output).await,
     }
 }
 
-async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let attempt = format!("getting {}", escaped(&arguments.path));
     let value = find(&arguments.consistency.access(&client), arguments.path, &attempt).await?;
@@ -89,10 +89,10 @@ async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, Co
     output.bytes(&json)?;
     output.bytes(b"\n")?;
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result<Value, CommandError> {
+async fn find(access: &ClientWithConsistency, path: ContentPath, attempt: &str) -> Result<Value, CommandError> {
     let ContentPath { mut root, mut names } = path;
     loop {
         if root.codec() == Codec::DAG_PB && !names.is_empty() {
@@ -106,7 +106,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
         let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
         let resolved = value
             .resolve(&steps)
-            .map_err(|error| CommandError::new(Exit::Absent, format!("{attempt}: {}", causes(&error))))?;
+            .map_err(|error| CommandError::new(CliExitCode::Absent, format!("{attempt}: {}", causes(&error))))?;
         // A path that ends at a link refers to the linked block. The root itself doesn't count as a link.
         match resolved.value.as_link() {
             Some(link) if !steps.is_empty() => {
@@ -123,7 +123,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
     }
 }
 
-async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, CommandError> {
+async fn read(access: &ClientWithConsistency, cid: &Cid, attempt: &str) -> Result<Value, CommandError> {
     let bytes = match cid.target() {
         blockraft_blocks::CidTarget::Inline(bytes) => bytes.clone(),
         blockraft_blocks::CidTarget::Stored(multihash) => {
@@ -135,7 +135,7 @@ async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, 
     codec::decode(cid.codec(), &bytes).map_err(|error| CommandError::failed(attempt, &error))
 }
 
-async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let attempt = format!("putting {}", escaped(arguments.file.display()));
     let bytes =
         input(&arguments.file, arguments.input_codec).map_err(|error| CommandError::failed(&attempt, &error))?;
@@ -148,7 +148,7 @@ async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, Co
     client.put_blocks(vec![block]).await.map_err(|error| file_failure(&attempt, &error))?;
     client.close().await;
     output.line(&cid, || json!({ "cid": cid.to_string(), "bytes": bytes }))?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Reads one value. The input limit exceeds the size of any block, and of nearly any value's text form.

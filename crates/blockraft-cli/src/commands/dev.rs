@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::commands::dev::process::{NodeProcess, ServingNode};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::interrupt::terminate_at_hang_up;
 use crate::local_http::PortArguments;
 use crate::output::Output;
@@ -35,7 +35,7 @@ pub(crate) struct DevArguments {
     http: PortArguments,
 }
 
-pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let listen = |kind| signal(kind).map_err(|error| CommandError::failed("listening for signals", &error));
     let mut interrupt = listen(SignalKind::interrupt())?;
     let mut terminate = listen(SignalKind::terminate())?;
@@ -59,7 +59,7 @@ pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result
     };
     ran.and(stopped.into_iter().collect::<Result<(), _>>())?;
     output.remark(format_args!("The cluster has stopped. Its data stays in {}.", dir.display()));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Prints the addresses once the cluster has a leader, and then reports each node that exits.
@@ -67,7 +67,7 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
     let mut serving = Vec::new();
     for node in &mut *nodes {
         match node.serving().await {
-            Err(removed) if removed.exit == Exit::Removed => {}
+            Err(removed) if removed.exit == CliExitCode::Removed => {}
             started => serving.push(started?),
         }
     }
@@ -79,11 +79,11 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
     let mut exits: FuturesUnordered<_> = nodes.iter_mut().map(NodeProcess::failure).collect();
     while let Some(exit) = exits.next().await {
         output.warn(exit.message);
-        if exit.exit != Exit::Removed {
+        if exit.exit != CliExitCode::Removed {
             output.remark("To start the node again, press Ctrl-C and repeat this command.");
         }
     }
-    Err(CommandError::new(Exit::Failed, "all nodes have exited"))
+    Err(CommandError::new(CliExitCode::Failed, "all nodes have exited"))
 }
 
 async fn await_leader(client_dir: &Path) -> Result<(), CommandError> {

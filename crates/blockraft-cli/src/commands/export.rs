@@ -10,7 +10,7 @@ use clap::Args;
 use tokio::io::BufWriter;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
@@ -31,7 +31,7 @@ pub(crate) struct ExportArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     if output.format() == OutputFormat::Json {
         return Err(CommandError::usage(
             "--json can't be used here, because the CAR file is written to standard output",
@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     progress.finish();
     let exported = exported.map_err(|error| match &error {
         ExportError::Write(cause) if cause.kind() == io::ErrorKind::BrokenPipe => {
-            CommandError::new(Exit::ClosedPipe, "the output is closed")
+            CommandError::new(CliExitCode::ClosedPipe, "the output is closed")
         }
         ExportError::Record(_) => file_failure(&attempt, &error)
             .hint("the CAR output is incomplete; set TMPDIR to a directory with free space"),
@@ -60,7 +60,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     })?;
     client.close().await;
     output.remark(format_args!("{} in {} blocks", size::human(exported.bytes), exported.blocks));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Small blocks are combined into one write.

@@ -1,10 +1,10 @@
 //! `blockraft files`.
 
 use blockraft_blocks::Codec;
-use blockraft_client::ClientAccess;
+use blockraft_client::ClientWithConsistency;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::{Content, OpenError, list, open, resolve};
+use blockraft_files::{Content, OpenRootError, list, open, resolve};
 use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::commands::chroot::{self, ChrootArguments};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::output::Output;
 
@@ -36,7 +36,7 @@ enum FilesCommand {
     Chroot(Box<ChrootArguments>),
 }
 
-pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     if let Some(FilesCommand::Chroot(arguments)) = arguments.command {
         return chroot::run(*arguments, output).await;
     }
@@ -47,7 +47,7 @@ pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Resul
     let last_name = path.names.last().cloned();
     let root = resolve(&access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     let content = open(&access, &root).await.map_err(|error| file_failure(&attempt, &error))?;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     if content == Content::Directory {
         let looked = list(&access, root).map(|entry| async {
             let entry = entry?;
@@ -69,21 +69,25 @@ pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Resul
 }
 
 /// Examines the content of an entry. A raw block isn't read: it is a file with the size given in the entry.
-async fn look(access: &ClientAccess, entry: &Entry) -> Result<Content, OpenError> {
+async fn look(access: &ClientWithConsistency, entry: &Entry) -> Result<Content, OpenRootError> {
     match entry.cid.codec() {
         Codec::RAW => Ok(Content::File { bytes: entry.total_size }),
         _ => open(access, &entry.cid).await,
     }
 }
 
-fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output) -> Result<Exit, CommandError> {
+fn print(
+    entry: &Entry,
+    content: Result<Content, OpenRootError>,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let cid = &entry.cid;
     let name = String::from_utf8_lossy(&entry.name);
     let mut kind = "unknown";
     let mut bytes = None;
     let mut target = None;
     let mut error = None;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     match content {
         Ok(Content::File { bytes: length }) => {
             kind = "file";

@@ -8,20 +8,20 @@ use blockraft_protocol::health::{HealthVerdict, ProblemKind};
 
 use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size::human;
 
 /// Passes on the result of an upload. If the upload failed while disks are full, the last error names the disks.
 pub(crate) async fn explain(
-    ended: Result<Exit, CommandError>,
+    ended: Result<CliExitCode, CommandError>,
     connection: &ConnectionArguments,
     output: &Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let may_lack_space = |failure: &CommandError| failure.timeout.as_ref().is_some_and(Unavailable::may_lack_space);
     let exit = match &ended {
-        Ok(exit @ (Exit::Failed | Exit::Unknown)) => *exit,
-        Err(failure) if failure.exit == Exit::Unknown || may_lack_space(failure) => failure.exit,
+        Ok(exit @ (CliExitCode::Failed | CliExitCode::Unknown)) => *exit,
+        Err(failure) if failure.exit == CliExitCode::Unknown || may_lack_space(failure) => failure.exit,
         Ok(_) | Err(_) => return ended,
     };
     let Ok(client) = connection.connect().await else { return ended };

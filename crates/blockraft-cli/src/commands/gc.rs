@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::{Client, DagError, GarbageSurvey, GcMode, GcSweep};
+use blockraft_client::{Client, DagError, GcMode, GcPageResult, UnpinnedBlockSummary};
 use blockraft_protocol::health::catalog_fault;
 use clap::Args;
 use serde_json::json;
@@ -12,7 +12,7 @@ use crate::block_counter::BlockCounter;
 use crate::commands::pin::failure;
 use crate::commands::status::responses::{has_lost_blocks, reports};
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -35,10 +35,11 @@ pub(crate) struct GcArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     if arguments.remove {
-        let GcSweep { blocks, bytes, spared_blocks, spared_bytes, .. } = sweep(&client, arguments.wait, output).await?;
+        let GcPageResult { blocks, bytes, spared_blocks, spared_bytes, .. } =
+            sweep(&client, arguments.wait, output).await?;
         let object = || {
             json!({
                 "blocks": blocks, "bytes": bytes, "removed": true,
@@ -56,10 +57,10 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
             output.remark(format_args!("spared: {spared_blocks}  {length}. {reason}"));
         }
         client.close().await;
-        return Ok(Exit::Done);
+        return Ok(CliExitCode::Done);
     }
     let survey = survey(&client, BlockCounter::new(output.format())).await.map_err(|error| failure(&error))?;
-    let GarbageSurvey { blocks, bytes, .. } = survey;
+    let UnpinnedBlockSummary { blocks, bytes, .. } = survey;
     client.close().await;
     output.line(format!("without a pin: {blocks}  {}", size::human(bytes)), || {
         json!({
@@ -75,7 +76,7 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
         );
     }
     output.remark(about_continuous(&survey));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 async fn why_spared(client: &Client) -> String {
@@ -90,8 +91,8 @@ async fn why_spared(client: &Client) -> String {
     }
 }
 
-async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<GcSweep, CommandError> {
-    let mut all = GcSweep::default();
+async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<GcPageResult, CommandError> {
+    let mut all = GcPageResult::default();
     let tally = BlockCounter::new(output.format());
     let mut waited_seconds = 0;
     loop {
@@ -102,7 +103,7 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
         if matches!(page, Err(DagError::HeldByImport)) && waited_seconds == 0 {
             let nodes = client.status_all().await;
             if let Some(fault) = catalog_fault(&reports(client, &nodes).await) {
-                return Err(CommandError { exit: Exit::Failed, hint: removed, ..CommandError::usage(fault) });
+                return Err(CommandError { exit: CliExitCode::Failed, hint: removed, ..CommandError::usage(fault) });
             }
         }
         if matches!(page, Err(DagError::HeldByImport)) && waited_seconds < wait_seconds {
@@ -155,12 +156,12 @@ async fn resume_advice(client: &Client) -> String {
     )
 }
 
-async fn survey(client: &Client, tally: BlockCounter) -> Result<GarbageSurvey, DagError> {
+async fn survey(client: &Client, tally: BlockCounter) -> Result<UnpinnedBlockSummary, DagError> {
     let mut all = client.survey(None).await?;
     while all.next.is_some() {
         tally.show("without a pin", all.blocks, all.bytes);
         let page = client.survey(all.next).await?;
-        all = GarbageSurvey {
+        all = UnpinnedBlockSummary {
             blocks: all.blocks + page.blocks,
             bytes: all.bytes + page.bytes,
             old_blocks: all.old_blocks + page.old_blocks,
@@ -172,10 +173,10 @@ async fn survey(client: &Client, tally: BlockCounter) -> Result<GarbageSurvey, D
 }
 
 /// Describes what continuous GC removes, or would remove if it were on.
-fn about_continuous(survey: &GarbageSurvey) -> String {
+fn about_continuous(survey: &UnpinnedBlockSummary) -> String {
     let old = survey.old_blocks;
     let length = size::human(survey.old_bytes);
-    let GarbageSurvey { grace_seconds, known_seconds, .. } = *survey;
+    let UnpinnedBlockSummary { grace_seconds, known_seconds, .. } = *survey;
     let (state, verb) = match survey.mode {
         GcMode::Off => ("off", "would remove"),
         GcMode::Continuous => ("on", "removes"),

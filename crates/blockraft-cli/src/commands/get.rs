@@ -17,11 +17,11 @@ use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
 use crate::interrupt::interruptible;
 use crate::output::{Output, OutputFormat};
 use crate::output_file::{self, OutputStream};
-use crate::reachability::Reachability;
+use crate::reachability::MemberReachability;
 use crate::value_parsers;
 
 /// Download a file or directory.
@@ -67,7 +67,7 @@ fn parse_wanted(text: &str) -> Result<GetTarget, String> {
     Ok(GetTarget { path: parse_path(text)?, is_bare: !text.contains('/') })
 }
 
-pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let GetArguments { wanted, resumes, .. } = &arguments;
     let to = arguments.output.as_deref();
     let existing = output_file::existing(arguments.force);
@@ -84,7 +84,11 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
     get_content(&arguments, existing, output).await
 }
 
-async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut Output) -> Result<Exit, CommandError> {
+async fn get_content(
+    arguments: &GetArguments,
+    existing: Existing,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let GetArguments { wanted, resumes, .. } = arguments;
     let to = arguments.output.as_deref();
     if to.is_some() && wanted.len() > 1 {
@@ -104,7 +108,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
     };
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut saved = Vec::new();
     for GetTarget { path, is_bare } in wanted {
         let printing = async {
@@ -117,7 +121,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
             }
             let Some(stream) = &mut stream else { return Ok(false) };
             // After a failure, further bytes would be at a wrong offset.
-            if exit == Exit::Done {
+            if exit == CliExitCode::Done {
                 content::print(&access, path.clone(), stream, output).await?;
             }
             Ok::<_, CommandError>(true)
@@ -163,7 +167,7 @@ pub(super) async fn get_blocks(
     existing: Existing,
     connection: &ConnectionArguments,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let path = to.unwrap_or(Path::new("-"));
     let stream = OutputStream::open(path, existing, output.format())?;
     let client = connection.connect().await?;
@@ -191,7 +195,7 @@ async fn write_file(
     path: &Path,
     existing: Existing,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let failed = |error: io::Error| output_file::unwritten(path, &error);
     let refused = |error: RestoreError| match error {
         RestoreError::DirectoryExists => {
@@ -203,7 +207,7 @@ async fn write_file(
     let download = DownloadTarget::begin(path, existing).map_err(refused)?;
     let mut file = File::create_new(download.path()).map_err(failed)?;
     let exit = write_all(client, blocks, output, &mut |bytes, _| file.write_all(bytes).map_err(failed)).await?;
-    if exit == Exit::Done {
+    if exit == CliExitCode::Done {
         download.finish().map_err(refused)?;
     }
     Ok(exit)
@@ -214,33 +218,33 @@ async fn write_all(
     blocks: &RequestedBlocks<'_>,
     output: &mut Output,
     sink: &mut OutputCallback<'_>,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let RequestedBlocks { cids, consistency } = *blocks;
-    let reachability = Reachability::default();
+    let reachability = MemberReachability::default();
     let getting =
         reachability.while_reachable(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     while let Some((cid, got)) = getting.next().await {
         let (ended, error) = match got {
             Ok(Some(block)) => {
                 // After a missing block, further bytes would be at a wrong offset.
-                if exit == Exit::Done {
+                if exit == CliExitCode::Done {
                     sink(block.bytes(), output)?;
                 }
                 print(output, cid, Some(block.bytes().len()), None)?;
                 continue;
             }
-            Ok(None) => (Exit::Absent, "absent".to_owned()),
+            Ok(None) => (CliExitCode::Absent, "absent".to_owned()),
             Err(GetError::Unavailable(unavailable)) => {
                 output.note_cause(&unavailable);
                 (of_unavailable(&unavailable), unavailable.to_string())
             }
-            Err(error) => (Exit::Failed, causes(&error)),
+            Err(error) => (CliExitCode::Failed, causes(&error)),
         };
         reachability.heard(ended);
         output.complain(format_args!("getting {cid}: {error}"));
-        print(output, cid, None, (ended != Exit::Absent).then_some(error))?;
+        print(output, cid, None, (ended != CliExitCode::Absent).then_some(error))?;
         exit = exit.max(ended);
     }
     reachability.report(cids.len(), output);

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::commands::stat::{self, StatResult};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 /// Say whether blocks are present.
@@ -22,7 +22,7 @@ pub(crate) struct HasArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: HasArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: HasArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let exit = stat::look(&client, &arguments.cids, arguments.consistency.get(), output, |looked, output| {
         let StatResult { cid, length, error } = looked;

@@ -9,7 +9,7 @@ use blockraft_blocks::{Cid, CidTarget};
 use blockraft_client::Client;
 use blockraft_files::dag::car::{CarError, CarOptions, CarProblem};
 use blockraft_files::dag::links::LinksLimits;
-use blockraft_files::{ImportError, ImportSummary, MissingError, MissingLimits, import, missing};
+use blockraft_files::{ImportError, ImportSummary, MissingBlockSearchError, MissingBlockSearchLimits, import, missing};
 use blockraft_input::escape::escaped;
 use clap::{ArgGroup, Args};
 use serde_json::json;
@@ -19,14 +19,14 @@ use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
 use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::file_failure::file_failure;
 use crate::import_session::ImportSession;
 use crate::kubo_keys::KuboKeys;
 use crate::migration;
-use crate::migration::block_copier::{BlockCopier, RunMode};
+use crate::migration::block_copier::{BlockCopier, MigrationRunMode};
 use crate::migration::credentials::KuboCredentials;
-use crate::migration::not_migrated::{self, KeyReporting};
+use crate::migration::not_migrated::{self, KeyMigrationReporting};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 use crate::{size, value_parsers, versions};
@@ -72,12 +72,12 @@ pub(crate) struct ImportArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     if !arguments.from.is_empty() || arguments.keys.repository().is_some() {
         let moved = Box::pin(take_over(&client, &arguments, output)).await;
@@ -92,14 +92,14 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;
     if let Some(mut session) = session {
-        if !matches!(imported, Ok(Exit::Done)) {
+        if !matches!(imported, Ok(CliExitCode::Done)) {
             session.leave_reference(output);
         }
         // Even if a file failed, the roots of the earlier files are pinned.
         let pinned = session.pin(&whole, output).await;
         imported = imported.map(|exit| exit.max(pinned));
     }
-    if let (Some(_), [root], Ok(Exit::Done)) = (&arguments.reference, &whole[..], &imported) {
+    if let (Some(_), [root], Ok(CliExitCode::Done)) = (&arguments.reference, &whole[..], &imported) {
         warn_of_redirects(&client, root, output).await;
     }
     client.close().await;
@@ -107,10 +107,14 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
 }
 
 /// Migrates from Kubo: first the keys, then blocks and pins.
-async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn take_over(
+    client: &Client,
+    arguments: &ImportArguments,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
     let from = &arguments.credentials.add_to(from)?;
-    let effect = if arguments.dry_run { RunMode::DryRun } else { RunMode::Move };
+    let effect = if arguments.dry_run { MigrationRunMode::DryRun } else { MigrationRunMode::Move };
     // For a repository that is also in --from, the migration performs these two steps later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         not_migrated::of_restrictions(repository, output);
@@ -122,13 +126,16 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
     }
     let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
     let copier = BlockCopier::new(client, effect, block_max, output.format());
-    let keys =
-        if keys.repository().is_some() && from.len() == 1 { KeyReporting::Reported } else { KeyReporting::Unreported };
+    let keys = if keys.repository().is_some() && from.len() == 1 {
+        KeyMigrationReporting::Reported
+    } else {
+        KeyMigrationReporting::Unreported
+    };
     let exit = exit.max(migration::run(&copier, from, pinset.as_deref(), keys, output).await?);
     if has_lost_blocks(client).await {
         output.warn("a member has blocks without a good copy: keep the source, and run `blockraft scrub`");
     }
-    if effect == RunMode::DryRun {
+    if effect == MigrationRunMode::DryRun {
         output.remark("Not checked: the nodes' free space, block size limit and versions.");
     }
     Ok(exit)
@@ -148,7 +155,7 @@ async fn import_all(
     arguments: &ImportArguments,
     whole: &mut Vec<Cid>,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let options = CarOptions {
         block_bytes_max: usize::try_from(arguments.block_max).unwrap_or(usize::MAX),
         ..CarOptions::default()
@@ -156,7 +163,7 @@ async fn import_all(
     let stdin = [PathBuf::from("-")];
     let files = if arguments.files.is_empty() { &stdin } else { arguments.files.as_slice() };
     let mut parts = Vec::new();
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let put_all = async {
         for path in files {
             match put(client, path, options, output).await {
@@ -169,7 +176,7 @@ async fn import_all(
     let put_all = put_all.await;
     for ImportedFile { path, imported, .. } in &parts {
         exit = exit.max(report(client, arguments, path, imported, whole, output).await?);
-        if exit == Exit::Unreachable {
+        if exit == CliExitCode::Unreachable {
             return put_all.map(|()| exit);
         }
     }
@@ -232,18 +239,18 @@ async fn report(
     imported: &ImportSummary,
     whole: &mut Vec<Cid>,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let ImportSummary { roots, written } = imported;
     let source = path.display().to_string();
     let limits = if arguments.no_pin {
-        MissingLimits { links: LinksLimits::NONE, ..MissingLimits::default() }
+        MissingBlockSearchLimits { links: LinksLimits::NONE, ..MissingBlockSearchLimits::default() }
     } else {
-        MissingLimits { blocks_max: SEARCHED_BEFORE_PIN_MAX, ..MissingLimits::default() }
+        MissingBlockSearchLimits { blocks_max: SEARCHED_BEFORE_PIN_MAX, ..MissingBlockSearchLimits::default() }
     };
     let searched = missing(client, roots, limits).await;
     let has_faulty_root = match &searched {
         Ok(found) => !found.missing.is_empty(),
-        Err(error) => matches!(error, MissingError::Links { .. }),
+        Err(error) => matches!(error, MissingBlockSearchError::Links { .. }),
     };
     if has_faulty_root && roots.len() > 1 && !arguments.no_pin {
         add_whole_roots(client, roots, limits, whole, output).await?;
@@ -251,17 +258,17 @@ async fn report(
     let (missing, error, exit) = match searched {
         Ok(found) if found.missing.is_empty() => {
             whole.extend(roots.iter().cloned());
-            (Some(found.missing), None, Exit::Done)
+            (Some(found.missing), None, CliExitCode::Done)
         }
-        Ok(found) => (Some(found.missing), None, Exit::Absent),
+        Ok(found) => (Some(found.missing), None, CliExitCode::Absent),
         // Pinning searches DAGs of any size, and reports the missing blocks.
-        Err(MissingError::TooLarge { blocks_max }) if !arguments.no_pin => {
+        Err(MissingBlockSearchError::TooLarge { blocks_max }) if !arguments.no_pin => {
             let source = escaped(&source);
             output.remark(format_args!(
                 "{source}: more than {blocks_max} blocks, so missing blocks are only detected while pinning"
             ));
             whole.extend(roots.iter().cloned());
-            (None, None, Exit::Done)
+            (None, None, CliExitCode::Done)
         }
         Err(error) => {
             let failure = file_failure(format_args!("looking for missing blocks of {}", escaped(&source)), &error);
@@ -271,7 +278,7 @@ async fn report(
     };
     if let Some([first, ..]) = missing.as_deref() {
         let count = missing.as_ref().map_or(0, Vec::len);
-        let least = if count == MissingLimits::default().missing_max { "at least " } else { "" };
+        let least = if count == MissingBlockSearchLimits::default().missing_max { "at least " } else { "" };
         output.complain(format_args!(
             "{}: all its blocks were put, but the DAG lacks {least}{count} more, such as {first}",
             escaped(&source)
@@ -306,18 +313,18 @@ async fn report(
 async fn add_whole_roots(
     client: &Client,
     roots: &[Cid],
-    limits: MissingLimits,
+    limits: MissingBlockSearchLimits,
     whole: &mut Vec<Cid>,
     output: &Output,
 ) -> Result<(), CommandError> {
     for root in roots {
-        match missing(client, std::slice::from_ref(root), MissingLimits { missing_max: 1, ..limits }).await {
+        match missing(client, std::slice::from_ref(root), MissingBlockSearchLimits { missing_max: 1, ..limits }).await {
             Ok(found) => match found.missing.first() {
                 None => whole.push(root.clone()),
                 Some(first) => output.complain(format_args!("{root} isn't pinned: its DAG lacks {first}")),
             },
-            Err(MissingError::TooLarge { .. }) => whole.push(root.clone()),
-            Err(error @ MissingError::Links { .. }) => {
+            Err(MissingBlockSearchError::TooLarge { .. }) => whole.push(root.clone()),
+            Err(error @ MissingBlockSearchError::Links { .. }) => {
                 output.complain(format_args!("{root} isn't pinned: {}", causes(&error)));
             }
             Err(error) => return Err(file_failure(format_args!("looking for missing blocks of {root}"), &error)),

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 /// Each upload of files opens an import. `gc` spares all blocks that were put, found or unpinned since then.
@@ -39,14 +39,14 @@ pub(crate) struct ImportsEndArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: ImportsCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: ImportsCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         ImportsCommand::Ls(arguments) => list(arguments, output).await,
         ImportsCommand::End(arguments) => end(arguments, output).await,
     }
 }
 
-async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     for OpenImport { id, is_held_by_node, idle_seconds, lease_seconds, .. } in open(&client).await? {
         let holder = if is_held_by_node { "node" } else { "client" };
@@ -58,20 +58,20 @@ async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit
         output.line(format_args!("{id}  {holder}  idle for {idle_seconds} s of {lease_seconds} s"), object)?;
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let ImportsEndArguments { ids, all, connection } = arguments;
     let client = connection.connect().await?;
     let ids = if all { open(&client).await?.iter().map(|import| import.id).collect() } else { ids };
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     for id in ids {
         let word = match client.end_import(id).await {
             Ok(()) => "ended",
             Err(DagError::ImportExpired) if all => continue,
             Err(DagError::ImportExpired) => {
-                exit = exit.max(Exit::Absent);
+                exit = exit.max(CliExitCode::Absent);
                 "not open"
             }
             Err(error) => {

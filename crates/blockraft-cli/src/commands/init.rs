@@ -12,7 +12,7 @@ use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::local_http::{HttpPorts, PortArguments, successive};
 use crate::output::Output;
 use crate::value_parsers;
@@ -43,7 +43,7 @@ pub(crate) struct InitArguments {
     ports: PortArguments,
 }
 
-pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let addresses = match (arguments.addresses.as_slice(), arguments.nodes) {
         ([], nodes) => successive("--base-port", arguments.base_port, nodes.unwrap_or(3).into())?
             .map(|port| SocketAddr::new(arguments.host, port).into())
@@ -64,12 +64,12 @@ pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit
         true => "The HTTP ports of each node are set in blockraft.toml in its data directory.",
         false => "To serve HTTP, set http_api and http_gateway in blockraft.toml in each data directory, as `init --http` does.",
     });
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn failure(arguments: &InitArguments, error: &InitError) -> CommandError {
     let failure = CommandError::failed(format_args!("bootstrapping a cluster in {}", arguments.dir.display()), error);
-    let usage = CommandError { exit: Exit::Usage, ..failure };
+    let usage = CommandError { exit: CliExitCode::Usage, ..failure };
     match error {
         InitError::Size { .. }
         | InitError::SharedAddress { .. }
@@ -78,8 +78,8 @@ fn failure(arguments: &InitArguments, error: &InitError) -> CommandError {
         InitError::NotOneHost { .. } => usage.hint(
             "name the address at which members and clients reach the node; `serve --listen 0.0.0.0:PORT` listens on all",
         ),
-        InitError::Directory(DataDirError::Exists { .. }) => CommandError { exit: Exit::Failed, ..usage }.hint(EXISTS),
-        _ => CommandError { exit: Exit::Failed, ..usage },
+        InitError::Directory(DataDirError::Exists { .. }) => CommandError { exit: CliExitCode::Failed, ..usage }.hint(EXISTS),
+        _ => CommandError { exit: CliExitCode::Failed, ..usage },
     }
 }
 

@@ -9,7 +9,7 @@ use blockraft_server::token::JoinToken;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -25,7 +25,7 @@ pub(crate) struct JoinArguments {
     data: PathBuf,
 }
 
-pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let JoinArguments { token: file, data } = arguments;
     let failed = |error: &(dyn std::error::Error + 'static)| {
         CommandError::failed(format_args!("joining with {}", file.display()), error)
@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit
         || json!({ "node": token.node.0, "address": token.address.to_string(), "data_dir": data.display().to_string() }),
     )?;
     output.remark(format_args!("next: {}", ShellCommand::new("blockraft serve").option("--data", data.display())));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn listens(address: SocketAddr) -> String {

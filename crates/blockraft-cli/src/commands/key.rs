@@ -4,15 +4,15 @@ mod from_backup;
 
 use std::path::PathBuf;
 
-use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
+use blockraft_client::{ClusterKey, KeyChangeOutcome, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::commands::key::from_backup::BackupArguments;
+use crate::commands::key::from_backup::KeyFromBackupArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
-use crate::member_name::IdOrName;
+use crate::exit::{CliExitCode, CommandError, causes};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
 use crate::{key_file, kubo_keys, value_parsers};
@@ -57,7 +57,7 @@ pub(crate) struct ImportArguments {
     #[arg(value_parser = value_parsers::path(), required_unless_present = "backup")]
     file: Option<PathBuf>,
     #[command(flatten)]
-    saved: BackupArguments,
+    saved: KeyFromBackupArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -71,7 +71,7 @@ pub(crate) struct ExportArguments {
     #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = value_parsers::path())]
     output: Option<PathBuf>,
     #[command(flatten)]
-    keys: KeysArguments,
+    keys: KeyHolderArguments,
 }
 
 #[derive(Debug, Args)]
@@ -92,7 +92,7 @@ pub(crate) struct RenameArguments {
     #[arg(value_parser = value_parsers::name::<String>)]
     new_name: String,
     #[command(flatten)]
-    keys: KeysArguments,
+    keys: KeyHolderArguments,
 }
 
 #[derive(Debug, Args)]
@@ -101,20 +101,20 @@ pub(crate) struct RmArguments {
     #[arg(value_parser = value_parsers::name::<String>)]
     name: String,
     #[command(flatten)]
-    keys: KeysArguments,
+    keys: KeyHolderArguments,
 }
 
 /// The cluster, and the member whose key a name stands for.
 #[derive(Debug, Args)]
-pub(crate) struct KeysArguments {
+pub(crate) struct KeyHolderArguments {
     /// Use this member's key, if members have different keys with the same name, such as `self`
     #[arg(long, value_name = "MEMBER")]
-    of: Option<IdOrName>,
+    of: Option<MemberIdOrName>,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-impl KeysArguments {
+impl KeyHolderArguments {
     /// Runs `work` with the keys of all members.
     pub(crate) async fn with<T>(
         &self,
@@ -125,7 +125,7 @@ impl KeysArguments {
     }
 }
 
-pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let failure = |error| swarm_failure(&error);
     match command {
         KeyCommand::Gen(GenArguments { name, connection }) => {
@@ -159,7 +159,7 @@ async fn with_keys<T>(
     done
 }
 
-async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn import(arguments: ImportArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let ImportArguments { name, file, saved, connection } = arguments;
     if let (Some(name), Some(file)) = (&name, file) {
         let key = key_file::read(&file)?;
@@ -174,7 +174,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         };
         let storing = async |keys: KeySet| {
             let stored = kubo_keys::store_peer_key(keys, member, key.id.clone(), key.private.clone()).await;
-            stored.map_err(|message| CommandError::new(Exit::Failed, message))
+            stored.map_err(|message| CommandError::new(CliExitCode::Failed, message))
         };
         with_keys(&connection, storing).await?;
         output.line(
@@ -184,10 +184,10 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
         output.remark(format_args!(
             "Node {member} takes this peer id when it starts. Its former holder must not be running."
         ));
-        return Ok(Exit::Done);
+        return Ok(CliExitCode::Done);
     }
     let storing = async |keys: KeySet| {
-        let mut exit = Exit::Done;
+        let mut exit = CliExitCode::Done;
         let mut skipped = Vec::new();
         for key in &found {
             if name.is_none() && !key.is_needed(keys.list()) {
@@ -208,7 +208,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     with_keys(&connection, storing).await
 }
 
-async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn export(arguments: ExportArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let ExportArguments { name, output: path, keys } = arguments;
     if path.is_none() {
         key_file::check_stdout(output.format())?;
@@ -226,10 +226,10 @@ async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit,
             )?;
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, CommandError> {
+fn list(keys: &KeySet, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let list = keys.list();
     for ClusterKey { name, id, reference, holders, lacking, .. } in &list.keys {
         let mut parts = vec![id.clone(), escaped(name.as_deref().unwrap_or("(no key)")).to_string()];
@@ -253,12 +253,12 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, CommandError> {
     if list.names().into_iter().any(|name| keys.get(name).is_ok_and(|key| !key.lacking.is_empty())) {
         output.remark("Members fetch missing keys by themselves. If a key stays missing, look for `swarm_trouble` in that member's log");
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<Exit, CommandError> {
+async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let list = keys.list();
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     for name in only.map_or_else(|| list.names(), |name| vec![name]) {
         match keys.copy(name).await {
             Ok(mut copied) => {
@@ -276,16 +276,21 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
 }
 
 /// Prints a change, and names the members that it hasn't reached.
-fn report(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<Exit, CommandError> {
+fn report(
+    name: &str,
+    outcome: &str,
+    change: &KeyChangeOutcome,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     print(name, outcome, change, output)?;
     let exit = warn_of_members(change.left.values(), output);
     // A member that refuses, for example because another key has the name there, won't catch up.
     let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Invalid, .. });
-    Ok(if change.is_durable && !change.left.values().any(is_refusal) { Exit::Done } else { exit })
+    Ok(if change.is_durable && !change.left.values().any(is_refusal) { CliExitCode::Done } else { exit })
 }
 
-fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), CommandError> {
-    let KeyChange { id, changed, left, .. } = change;
+fn print(name: &str, outcome: &str, change: &KeyChangeOutcome, output: &mut Output) -> Result<(), CommandError> {
+    let KeyChangeOutcome { id, changed, left, .. } = change;
     let location = if changed.is_empty() { "unchanged".to_owned() } else { format!("{outcome} at {}", nodes(changed)) };
     let left: Vec<NodeId> = left.keys().copied().collect();
     output.line(
@@ -296,8 +301,8 @@ fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> 
 }
 
 /// Names the members that a change hasn't reached. A member without a swarm needs no key, and is no failure.
-fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Output) -> Exit {
-    let mut exit = Exit::Done;
+fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Output) -> CliExitCode {
+    let mut exit = CliExitCode::Done;
     for error in errors {
         if matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. }) {
             output.warn(escaped(format_args!(
@@ -307,7 +312,7 @@ fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Ou
             continue;
         }
         output.warn(escaped(format_args!("{}; the member catches up by itself", causes(error))));
-        exit = exit.max(exit_of(error)).max(Exit::Failed);
+        exit = exit.max(exit_of(error)).max(CliExitCode::Failed);
     }
     exit
 }

@@ -18,7 +18,7 @@ use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -81,7 +81,7 @@ struct RevokedKeyEntry {
     record: RevokedKeyRecord,
 }
 
-pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         LostKeyCommand::Add(arguments) => add(arguments, output).await,
         LostKeyCommand::Ls(arguments) => list(arguments, output).await,
@@ -89,7 +89,7 @@ pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<
     }
 }
 
-async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn add(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let AddArguments { whose: selector, certificate, ca, force, connection } = arguments;
     let own = connection.credentials()?.key_fingerprint();
     let own = own.map_err(|error| CommandError::failed("reading this client's certificate", &error))?;
@@ -113,7 +113,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     if !force && keys.iter().any(|(key, _)| *key == own) {
         let message = "this client uses that key, so revoking it would lock the client out".to_owned();
         let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
-        return Err(CommandError::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(CliExitCode::Failed, message).hint(hint));
     }
     let client = match connected {
         Some(client) => client,
@@ -126,7 +126,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     if listed.len() + keys.len() > REVOKED_KEYS_MAX {
         let message = format!("the revocation list has {} keys; the limit is {REVOKED_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
-        return Err(CommandError::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(CliExitCode::Failed, message).hint(hint));
     }
     let since = client.cluster_time().await.now() / 1_000;
     for (key, holder) in keys {
@@ -142,7 +142,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
     }
     output.remark("every node that is connected to the cluster refuses it within 5 seconds");
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// A client's keys in `ca` and in the cluster, without the key of this command if the client has another one.
@@ -173,7 +173,7 @@ fn keys_of_client(
     if keys.is_empty() {
         let message = format!("{} knows no key of a client called {name}, and neither does the cluster", ca.display());
         let hint = "see `blockraft client list`, or name the key's fingerprint or --certificate".to_owned();
-        return Err(CommandError::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(CliExitCode::Failed, message).hint(hint));
     }
     if keys.len() > 1 && keys.contains(&own) {
         keys.retain(|key| *key != own);
@@ -194,7 +194,7 @@ fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     // In the file, the CA certificates follow the holder's own certificate.
     let Some(held) = held_certificates(&text).into_iter().next() else {
         let message = format!("{} has no certificate of a node or client", file.display());
-        return Err(CommandError::new(Exit::Failed, message));
+        return Err(CommandError::new(CliExitCode::Failed, message));
     };
     Ok(vec![(held.key, holder(&held.subject))])
 }
@@ -216,13 +216,13 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
                 "give node {node} a new key with `blockraft members renew` and try again after 5 seconds, or \
                  remove a stolen node with `blockraft members remove {node}`; --force revokes the key anyway"
             );
-            return Err(CommandError::new(Exit::Failed, message).hint(hint));
+            return Err(CommandError::new(CliExitCode::Failed, message).hint(hint));
         }
     }
     Ok(())
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     for RevokedKeyEntry { key, record: RevokedKeyRecord { holder, since }, .. } in listed(&client, output).await? {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -237,24 +237,24 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Comma
         )?;
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn remove(arguments: RmArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RmArguments { whose: selector, connection } = arguments;
     let client = connection.connect().await?;
     let is_meant = |listed: &RevokedKeyEntry| match &selector {
         KeySelector::Key(key) => listed.key == *key,
         KeySelector::Client(name) => listed.record.holder == format!("client {name}"),
     };
-    let mut exit = Exit::Absent;
+    let mut exit = CliExitCode::Absent;
     for RevokedKeyEntry { key, target, record } in listed(&client, output).await?.into_iter().filter(is_meant) {
         let change = ReferenceChange { name: reference_name(&key), expected: Some(target.0), target: None };
         client.change_reference(change).await.map_err(|error| failure(&error))?;
         show(&key, &record.holder, "accepted again", output)?;
-        exit = Exit::Done;
+        exit = CliExitCode::Done;
     }
-    if exit == Exit::Absent {
+    if exit == CliExitCode::Absent {
         output.complain("no such key is on the revocation list");
     }
     client.close().await;

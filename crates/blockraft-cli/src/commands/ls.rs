@@ -7,7 +7,7 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument};
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -33,7 +33,7 @@ pub(crate) struct LsArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let blocks = client.list_all(arguments.consistency.get()).take(arguments.limit.unwrap_or(usize::MAX));
     let mut blocks = std::pin::pin!(blocks);
@@ -48,13 +48,13 @@ pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<E
         }
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn failure(error: &ListError) -> CommandError {
     let exit = match error {
         ListError::Unavailable(unavailable) => of_unavailable(unavailable),
-        _ => Exit::Failed,
+        _ => CliExitCode::Failed,
     };
     let hint = Some("the printed list is incomplete".to_owned());
     CommandError { hint, ..CommandError::new(exit, causes(error)).caused_by(error) }

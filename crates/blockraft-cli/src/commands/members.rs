@@ -22,7 +22,7 @@ use blockraft_server::internal::recorded_names;
 use blockraft_server::token::JoinToken;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
-use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
+use blockraft_types::{Incarnation, MembershipChange, MembershipChangeRefusal, NodeId};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -30,15 +30,15 @@ use tokio::time::{Instant, sleep};
 use crate::commands::admit::{self, AdmitArguments};
 use crate::commands::bucket::report;
 use crate::commands::can_stop::{self, CanStopArguments};
-use crate::commands::members::data_loss::{DataLoss, LAST_COPY_HINT};
+use crate::commands::members::data_loss::{DataLossArguments, LAST_COPY_HINT};
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
 use crate::commands::status::responses::{buckets, newest_bucket, of_leader, reports};
-use crate::commands::transfer::{self, TransferArguments};
+use crate::commands::transfer::{self, LeaderTransferArguments};
 use crate::commands::{copying, listen_setting, only_keys};
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
-use crate::member_name::IdOrName;
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -72,7 +72,7 @@ pub(crate) enum MembersCommand {
     /// Cancel a membership change that is not committed yet
     Revert(RevertArguments),
     /// Transfer leadership to another voter
-    Transfer(TransferArguments),
+    Transfer(LeaderTransferArguments),
     /// Save the current member addresses in the client directory, for clients that start later
     Save(SaveArguments),
 }
@@ -133,7 +133,7 @@ pub(crate) struct MoveArguments {
 pub(crate) struct PromoteArguments {
     /// The learner, by id or name
     #[arg(value_name = "MEMBER")]
-    member: IdOrName,
+    member: MemberIdOrName,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -142,9 +142,9 @@ pub(crate) struct PromoteArguments {
 pub(crate) struct RemoveArguments {
     /// The member, by id or name
     #[arg(value_name = "MEMBER")]
-    member: IdOrName,
+    member: MemberIdOrName,
     #[command(flatten)]
-    data_loss: DataLoss,
+    data_loss: DataLossArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -153,12 +153,12 @@ pub(crate) struct RemoveArguments {
 pub(crate) struct ReplaceArguments {
     /// The member to remove, by id or name. It may be down
     #[arg(value_name = "MEMBER")]
-    old: IdOrName,
+    old: MemberIdOrName,
     /// The learner to promote, by id or name
     #[arg(long, value_name = "MEMBER")]
-    with: IdOrName,
+    with: MemberIdOrName,
     #[command(flatten)]
-    data_loss: DataLoss,
+    data_loss: DataLossArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -175,7 +175,7 @@ pub(crate) struct SaveArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let reconfigure = |promote: Option<NodeId>, remove: Option<NodeId>| {
         let set = |id: Option<NodeId>| id.into_iter().collect::<BTreeSet<_>>();
         MembershipChange::Reconfigure { promote: set(promote), remove: set(remove) }
@@ -191,7 +191,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
             change_members(
                 &connection,
                 change,
-                DataLoss::REFUSE,
+                DataLossArguments::REFUSE,
                 Some(MemberAddress { node: NodeId(id), address }),
                 output,
             )
@@ -202,7 +202,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Renew(arguments) => renew::run(&arguments, output).await,
         MembersCommand::Promote(PromoteArguments { member, connection }) => {
             let id = connection.id_of(&member).await?;
-            change_members(&connection, reconfigure(Some(id), None), DataLoss::REFUSE, None, output).await
+            change_members(&connection, reconfigure(Some(id), None), DataLossArguments::REFUSE, None, output).await
         }
         MembersCommand::Remove(RemoveArguments { member, data_loss, connection }) => {
             let id = connection.id_of(&member).await?;
@@ -214,7 +214,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
             change_members(&connection, reconfigure(Some(with), Some(old)), data_loss, None, output).await
         }
         MembersCommand::Revert(RevertArguments { connection }) => {
-            change_members(&connection, MembershipChange::Revert, DataLoss::REFUSE, None, output).await
+            change_members(&connection, MembershipChange::Revert, DataLossArguments::REFUSE, None, output).await
         }
         MembersCommand::Transfer(arguments) => transfer::run(arguments, output).await,
         MembersCommand::Save(SaveArguments { connection }) => save(&connection, output).await,
@@ -231,10 +231,10 @@ async fn newest_status(client: &Client) -> Result<NodeStatus, CommandError> {
 }
 
 fn nobody_says() -> CommandError {
-    CommandError::new(Exit::Unreachable, "no node returned the member list")
+    CommandError::new(CliExitCode::Unreachable, "no node returned the member list")
 }
 
-async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
     let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
     let status = furthest(&nodes).ok_or_else(nobody_says)?;
@@ -274,10 +274,10 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
         }
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
     let members = addresses(&client, &newest_status(&client).await?);
     client.close().await;
@@ -285,7 +285,7 @@ async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<E
     for MemberAddress { node, address } in &members {
         output.line(format_args!("{node}  {address}"), || json!({ "node": node.0, "address": address.to_string() }))?;
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// The addresses of the members, as far as they are known.
@@ -308,7 +308,7 @@ fn addresses(client: &Client, status: &NodeStatus) -> Vec<MemberAddress> {
     reached.map(|(node, address)| MemberAddress { node, address }).collect()
 }
 
-async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let MoveArguments { data, address, connection } = arguments;
     check_dialable(address)?;
     let file = NodeFile::read(data).map_err(|error| CommandError::failed("reading the member's identity", &error))?;
@@ -317,11 +317,12 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     let is_member = status.groups.iter().flat_map(|group| &group.members).any(|member| member.node == file.node);
     if status.cluster != file.cluster || !is_member {
         let message = format!("node {} of {} is not a member of this cluster", file.node, data.display());
-        return Err(CommandError::new(Exit::Failed, message).hint("nothing was changed"));
+        return Err(CommandError::new(CliExitCode::Failed, message).hint("nothing was changed"));
     }
-    let outcome = ask(&client, connection, add(file.node, file.incarnation, address), DataLoss::REFUSE).await?;
+    let outcome =
+        ask(&client, connection, add(file.node, file.incarnation, address), DataLossArguments::REFUSE).await?;
     let exit = told(&outcome, None, output)?;
-    if exit == Exit::Done {
+    if exit == CliExitCode::Done {
         let moved = MemberAddress { node: file.node, address: address.clone() };
         keep_up(&client, connection, Some(moved), output).await;
         address_file::tell(data, &MemberAddresses::from([(file.node, address.clone())])).map_err(|error| {
@@ -378,7 +379,7 @@ async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Optio
     }
 }
 
-async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let InviteArguments { address, ca, out, valid, connection } = arguments;
     check_dialable(address)?;
     let dir = CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?;
@@ -393,8 +394,9 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         // token.
         write_secret(out, token.to_text().as_bytes())
             .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
-        let outcome = ask(&client, connection, add(node, token.incarnation, address), DataLoss::REFUSE).await?;
-        if let ChangeMembersOutcome::Refused { refusal: ChangeRefusal::IdUsed { next, .. } } = outcome {
+        let outcome =
+            ask(&client, connection, add(node, token.incarnation, address), DataLossArguments::REFUSE).await?;
+        if let ChangeMembersOutcome::Refused { refusal: MembershipChangeRefusal::IdUsed { next, .. } } = outcome {
             fs::remove_file(out)
                 .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
             node = next;
@@ -402,7 +404,7 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         }
         client.close().await;
         let exit = told(&outcome, Some(node), output)?;
-        if exit == Exit::Done {
+        if exit == CliExitCode::Done {
             if ip_of(address).is_none() {
                 save_name(connection, MemberAddress { node, address: address.clone() }, output);
             }
@@ -432,10 +434,10 @@ fn save_name(connection: &ConnectionArguments, invited: MemberAddress, output: &
 async fn change_members(
     connection: &ConnectionArguments,
     change: MembershipChange,
-    data_loss: DataLoss,
+    data_loss: DataLossArguments,
     added: Option<MemberAddress>,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
     // Warn before the change, which may remove the only member that has the keys.
     if let MembershipChange::Reconfigure { promote, remove } = &change {
@@ -450,12 +452,13 @@ async fn change_members(
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
     // With a short timeout, the client gives up before the leader says "not yet".
-    if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: Exit::Unknown, .. })) {
+    if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: CliExitCode::Unknown, .. }))
+    {
         warn_of_problems(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
     // An earlier command may have made the change, but exited before it learned the outcome.
-    if exit == Exit::Done {
+    if exit == CliExitCode::Done {
         keep_up(&client, connection, added, output).await;
     }
     client.close().await;
@@ -488,7 +491,7 @@ async fn ask(
     client: &Client,
     connection: &ConnectionArguments,
     change: MembershipChange,
-    data_loss: DataLoss,
+    data_loss: DataLossArguments,
 ) -> Result<ChangeMembersOutcome, CommandError> {
     let deadline = Instant::now() + connection.time_max();
     let mut changed = false;
@@ -506,9 +509,9 @@ async fn ask(
             }
             Err(error) => {
                 let exit = match &error {
-                    ChangeMembersError::Unknown { .. } => Exit::Unknown,
+                    ChangeMembersError::Unknown { .. } => CliExitCode::Unknown,
                     ChangeMembersError::Unavailable(unavailable) => of_unavailable(unavailable),
-                    _ => Exit::Failed,
+                    _ => CliExitCode::Failed,
                 };
                 let message = format!("changing the members: {}", causes(&error));
                 return Err(CommandError::new(exit, message)
@@ -520,14 +523,18 @@ async fn ask(
 }
 
 /// Prints the outcome; `invited` is the node that the change added.
-fn told(outcome: &ChangeMembersOutcome, invited: Option<NodeId>, output: &mut Output) -> Result<Exit, CommandError> {
+fn told(
+    outcome: &ChangeMembersOutcome,
+    invited: Option<NodeId>,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let (exit, word, reason) = match outcome {
-        ChangeMembersOutcome::AlreadySo => (Exit::Done, "already so", None),
-        ChangeMembersOutcome::Changed => (Exit::Done, "changed", None),
+        ChangeMembersOutcome::AlreadySo => (CliExitCode::Done, "already so", None),
+        ChangeMembersOutcome::Changed => (CliExitCode::Done, "changed", None),
         ChangeMembersOutcome::NotYet { refusal } => {
-            (Exit::Failed, "not yet", refusal.as_ref().map(ToString::to_string))
+            (CliExitCode::Failed, "not yet", refusal.as_ref().map(ToString::to_string))
         }
-        ChangeMembersOutcome::Refused { refusal } => (Exit::Failed, "refused", Some(refusal.to_string())),
+        ChangeMembersOutcome::Refused { refusal } => (CliExitCode::Failed, "refused", Some(refusal.to_string())),
     };
     let shown = reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
     output.line(format_args!("{word}{shown}"), || match invited {

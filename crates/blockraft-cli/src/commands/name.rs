@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use blockraft_client::{IpnsKey, KeySet, RecordTimes, SELF_KEY, SwarmError, SwarmFailureKind};
+use blockraft_client::{IpnsKey, IpnsRecordOptions, KeySet, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::escape::escaped;
 use blockraft_input::{duration, value};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::commands::key::KeysArguments;
+use crate::commands::key::KeyHolderArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::value_parsers;
@@ -53,7 +53,7 @@ pub(crate) struct KeyArguments {
     #[arg(short, long, value_name = "NAME", value_parser = value_parsers::name::<String>)]
     key: String,
     #[command(flatten)]
-    keys: KeysArguments,
+    keys: KeyHolderArguments,
 }
 
 #[derive(Debug, Args)]
@@ -67,7 +67,7 @@ pub(crate) struct ResolveArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         NameCommand::Publish(arguments) => {
             arguments.key.keys.with(async |keys| publish(&keys, &arguments, output).await).await?;
@@ -91,7 +91,7 @@ pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exi
             client.close().await;
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), CommandError> {
@@ -113,11 +113,11 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
     if ttl.is_some_and(|ttl| lifetime.unwrap_or(DEFAULT_LIFETIME) < ttl) {
         output.warn("--ttl is lowered to the record's lifetime; raise that with --lifetime");
     }
-    let mut times = RecordTimes::default();
+    let mut times = IpnsRecordOptions::default();
     (times.lifetime, times.ttl, times.sequence, times.allows_offline) = (*lifetime, *ttl, *sequence, *allow_offline);
     let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
         SwarmError::Failed { fault: SwarmFailureKind::Unreachable, .. } => {
-            CommandError { exit: Exit::Unknown, ..swarm_failure(&error) }
+            CommandError { exit: CliExitCode::Unknown, ..swarm_failure(&error) }
                 .hint("the reference is published: its record is available once the DHT or a router accepts it")
         }
         SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => swarm_failure(&error)

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::commands::owner_lookup::find_owner;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -65,7 +65,7 @@ pub(crate) struct OwnerArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         OwnerCommand::Set(arguments) => set(arguments, output).await,
         OwnerCommand::Ls(arguments) => list(arguments, output).await,
@@ -73,7 +73,7 @@ pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Ex
     }
 }
 
-async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn set(arguments: SetArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let SetArguments { quota, no_quota, grant, revoke, share, no_share, of } = arguments;
     if let Some(name) = grant.iter().find(|name| revoke.contains(name)) {
         return Err(CommandError::usage(format!("give {} to either --ref or --no-ref", escaped(name))));
@@ -95,7 +95,7 @@ async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, Comma
     }
     print_outcome(&of.owner, "set", output)?;
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 pub(crate) fn remark_on_new(owner: &Owner, quota: Option<u64>, output: &Output) {
@@ -103,7 +103,7 @@ pub(crate) fn remark_on_new(owner: &Owner, quota: Option<u64>, output: &Output) 
     output.remark(format_args!("The owner {owner} is new{limit}."));
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let mut after = None::<String>;
     loop {
@@ -114,7 +114,7 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Comma
         after = Some(last.name);
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), CommandError> {
@@ -135,13 +135,13 @@ fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), Co
     })
 }
 
-async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let OwnerArguments { owner, connection } = arguments;
     let client = connection.connect().await?;
     let existed = client.remove_owner(owner.as_str()).await.map_err(|error| pin::failure(&error))?;
     print_outcome(&owner, if existed { "removed" } else { "no such owner" }, output)?;
     client.close().await;
-    Ok(if existed { Exit::Done } else { Exit::Absent })
+    Ok(if existed { CliExitCode::Done } else { CliExitCode::Absent })
 }
 
 fn print_outcome(owner: &Owner, word: &str, output: &mut Output) -> Result<(), CommandError> {

@@ -11,7 +11,7 @@ mod values;
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
 use blockraft_client::{
-    Client, CoveringPin, DagError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents,
+    Client, CoveringPin, DagError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtentFilter,
     UnpinOptions,
 };
 use blockraft_files::dag::path::ContentPath;
@@ -29,11 +29,11 @@ use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
-use crate::exit::{CommandError, Exit, causes, of_dag};
+use crate::exit::{CliExitCode, CommandError, causes, of_dag};
 use crate::file_failure::file_failure;
 use crate::interrupt::{await_imports_of, interruptible};
 use crate::output::{Output, OutputFormat};
-use crate::reachability::Reachability;
+use crate::reachability::MemberReachability;
 use crate::removals::{PinRemovals, is_same_root};
 use crate::value_parsers;
 use crate::versions::remark_on_keeper;
@@ -57,7 +57,7 @@ pub(crate) enum PinCommand {
     /// Change the owner or the metadata of pins in place
     Edit {
         #[command(flatten)]
-        values: values::NewValues,
+        values: values::PinUpdateArguments,
         #[command(flatten)]
         pins: PinArguments,
     },
@@ -140,7 +140,7 @@ pub(crate) struct PinLsArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     if let PinCommand::Rm { pins: PinArguments { name: Some(name), .. }, .. }
     | PinCommand::Ls(PinLsArguments { name: Some(name), .. }) = &command
     {
@@ -192,7 +192,8 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
             change(pins, PinOperation::Edit(options, values.into_edit(output)), output).await
         }
         PinCommand::Rm { nameless, pins } => {
-            let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
+            let extents =
+                if pins.direct { UnpinExtentFilter::Only(PinExtent::Direct) } else { UnpinExtentFilter::Widest };
             let name = if nameless { Some("") } else { pins.name.as_deref() };
             let options = name.into_iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
             change(pins, PinOperation::Remove(options), output).await
@@ -224,11 +225,14 @@ enum PinOperation {
 }
 
 /// The client, the CIDs of the roots, and the exit code for the paths that don't resolve.
-async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Client, Vec<Cid>, Exit), CommandError> {
+async fn roots_of(
+    arguments: &PinArguments,
+    output: &mut Output,
+) -> Result<(Client, Vec<Cid>, CliExitCode), CommandError> {
     let paths = if arguments.cids.is_empty() { root_list::read().await? } else { arguments.cids.clone() };
     let client = arguments.connection.connect().await?;
     let mut roots = Vec::new();
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     for path in paths {
         match resolved(&client, path).await {
             Ok(cid) => roots.push(cid),
@@ -238,10 +242,14 @@ async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Clie
     Ok((client, roots, exit))
 }
 
-async fn change(arguments: PinArguments, change: PinOperation, output: &mut Output) -> Result<Exit, CommandError> {
+async fn change(
+    arguments: PinArguments,
+    change: PinOperation,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let (client, roots, skipped) = roots_of(&arguments, output).await?;
     // A removal can't be undone, so a mistyped argument cancels the whole command.
-    if skipped != Exit::Done && matches!(change, PinOperation::Remove(_)) {
+    if skipped != CliExitCode::Done && matches!(change, PinOperation::Remove(_)) {
         output.remark("No pin was removed.");
         client.close().await;
         return Ok(skipped);
@@ -250,23 +258,23 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         PinOperation::Add(_, expiry) | PinOperation::Expire(_, expiry) => expiry.resolve(&client).await?,
         PinOperation::Edit(..) | PinOperation::Remove(_) => None,
     };
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut is_incomplete = false;
     let pins = arguments.pin_set(&client).expiring(deadline.map(|it| it.time));
-    let reachability = Reachability::default();
+    let reachability = MemberReachability::default();
     let mut cids = core::pin::pin!(reachability.while_reachable(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {
             PinOperation::Expire(options, _) => pins.set_expiry(cid, options).await.map(|found| {
-                exit = exit.max(if found { Exit::Done } else { Exit::Absent });
+                exit = exit.max(if found { CliExitCode::Done } else { CliExitCode::Absent });
                 if let Some(deadline) = deadline.filter(|_| found) {
                     output.remark(expiry::told(cid, deadline));
                 }
                 if found { "expiry set" } else { "not pinned" }
             }),
             PinOperation::Edit(options, edit) => pins.edit(cid, options, edit).await.map(|found| {
-                exit = exit.max(if found { Exit::Done } else { Exit::Absent });
+                exit = exit.max(if found { CliExitCode::Done } else { CliExitCode::Absent });
                 if found { "changed" } else { "not pinned" }
             }),
             PinOperation::Add(options, _) => {
@@ -289,12 +297,14 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         exit = exit.max(ended);
     }
     reachability.report(roots.len(), output);
-    if let (PinOperation::Remove(_), OutputFormat::Text, Exit::Done | Exit::Failed) = (&change, output.format(), exit) {
+    if let (PinOperation::Remove(_), OutputFormat::Text, CliExitCode::Done | CliExitCode::Failed) =
+        (&change, output.format(), exit)
+    {
         for cid in &roots {
             remark_on_keeper(&client, cid, output).await;
         }
     }
-    if exit == Exit::Absent && matches!(change, PinOperation::Expire(..) | PinOperation::Edit(..)) {
+    if exit == CliExitCode::Absent && matches!(change, PinOperation::Expire(..) | PinOperation::Edit(..)) {
         output.flush()?;
         renewal::suggest_options(&pins, &roots, output).await;
     }
@@ -302,7 +312,7 @@ async fn change(arguments: PinArguments, change: PinOperation, output: &mut Outp
         output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
     }
     // A pin reads the links of its blocks, perhaps from the bucket.
-    if exit == Exit::Unknown && matches!(change, PinOperation::Add(..)) {
+    if exit == CliExitCode::Unknown && matches!(change, PinOperation::Add(..)) {
         bucket::warn_of_problems(&client, output).await;
     }
     client.close().await;
@@ -355,7 +365,7 @@ pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&C
     false
 }
 
-async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let pins = client.pin_set().list();
     let mut pins = if arguments.name.is_some() { pins.without_nameless() } else { pins };
@@ -365,20 +375,20 @@ async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Co
         }
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 async fn require_owner(client: &Client, owner: Option<&Owner>) -> Result<(), CommandError> {
     if let Some(owner) = owner
         && find_owner(client, owner).await.map_err(|error| failure(&error))?.is_none()
     {
-        let absent = CommandError::new(Exit::Absent, format!("there is no owner {owner}"));
+        let absent = CommandError::new(CliExitCode::Absent, format!("there is no owner {owner}"));
         return Err(absent.hint("`blockraft owner ls` lists the owners"));
     }
     Ok(())
 }
 
-async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let PinLsArguments { quiet, long, search: text, owner, stuck, overdue, name, connection, .. } = arguments;
     let client = connection.connect().await?;
     require_owner(&client, owner.as_ref()).await?;
@@ -407,7 +417,7 @@ async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, 
         search.after = page.next;
         if search.after.is_none() {
             client.close().await;
-            return Ok(Exit::Done);
+            return Ok(CliExitCode::Done);
         }
     }
 }
@@ -427,9 +437,9 @@ fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Command
     }
 }
 
-async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     for path in &arguments.cids {
         let cid = match resolved(&client, path.clone()).await {
             Ok(cid) => cid,
@@ -446,7 +456,7 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<E
             if let Some((sentence, _)) = fetch::describe(&client, &cid, PinExtent::Recursive, name).await {
                 output.warn(escaped(format_args!("a pin waits for {cid}: {sentence}")));
             }
-            exit = exit.max(Exit::Absent);
+            exit = exit.max(CliExitCode::Absent);
         }
     }
     client.close().await;

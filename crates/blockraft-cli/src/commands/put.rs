@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_client::{Client, OnUnknownOutcome, PutError, PutOutcome};
+use blockraft_client::{Client, PutError, PutOutcome, UnknownOutcomePolicy};
 use blockraft_input::escape::escaped;
 use clap::Args;
 use futures::{StreamExt, stream};
@@ -17,14 +17,14 @@ use serde_json::{Value, json};
 
 use crate::commands::full_disks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 use crate::size;
 use crate::value_parsers;
 
 use self::batches::{BatchStream, PieceBatch};
-use self::pieces::{FilePiece, PieceError};
+use self::pieces::{FilePiece, FileToBlockError};
 
 /// Put files, or standard input, as blocks and print their CIDs.
 ///
@@ -59,12 +59,12 @@ pub(crate) struct PutArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn upload(arguments: PutArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     check(&arguments)?;
     if arguments.chunk.is_some_and(|chunk| chunk > u64::from(BLOCK_BYTES_MAX)) {
         output.warn(format_args!("--chunk is lowered to {BLOCK_BYTES_MAX} bytes, the most that any block may have"));
@@ -99,15 +99,15 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Co
 }
 
 /// A piece and the outcome of its put.
-struct PieceOutcome {
+struct PiecePutOutcome {
     source: String,
     offset: u64,
     block: Option<Block>,
-    outcome: Result<PutOutcome, NotPut>,
+    outcome: Result<PutOutcome, PutFailure>,
 }
 
-enum NotPut {
-    Unread(PieceError),
+enum PutFailure {
+    Unread(FileToBlockError),
     Unput(PutError),
 }
 
@@ -120,31 +120,36 @@ struct PutTotals {
     failed: u64,
     /// Whether a put failed because no member could be reached.
     is_unreachable: bool,
-    exit: Exit,
+    exit: CliExitCode,
 }
 
 /// Puts the pieces of a batch with a single request, or with a few if the pieces are long.
-async fn put(client: &Client, batch: PieceBatch, progress: &TransferProgress) -> Vec<PieceOutcome> {
+async fn put(client: &Client, batch: PieceBatch, progress: &TransferProgress) -> Vec<PiecePutOutcome> {
     let blocks = batch.iter().filter_map(|piece| piece.as_ref().ok()).map(|piece| piece.block.clone()).collect();
-    let mut outcomes = client.put_many(blocks, OnUnknownOutcome::Resolve).await.into_iter();
-    let mut put = |piece: Result<FilePiece, PieceError>| match piece {
-        Err(error) => PieceOutcome {
+    let mut outcomes = client.put_many(blocks, UnknownOutcomePolicy::Resolve).await.into_iter();
+    let mut put = |piece: Result<FilePiece, FileToBlockError>| match piece {
+        Err(error) => PiecePutOutcome {
             source: error.source_name().to_owned(),
             offset: 0,
             block: None,
-            outcome: Err(NotPut::Unread(error)),
+            outcome: Err(PutFailure::Unread(error)),
         },
         Ok(FilePiece { source, offset, block }) => {
             let outcome = outcomes.next().expect("there is an outcome for each block");
             progress.advance(block.bytes().len() as u64);
-            PieceOutcome { source, offset, block: Some(block), outcome: outcome.map_err(NotPut::Unput) }
+            PiecePutOutcome { source, offset, block: Some(block), outcome: outcome.map_err(PutFailure::Unput) }
         }
     };
     batch.into_iter().map(&mut put).collect()
 }
 
 impl PutTotals {
-    fn print(&mut self, put: &PieceOutcome, arguments: &PutArguments, output: &mut Output) -> Result<(), CommandError> {
+    fn print(
+        &mut self,
+        put: &PiecePutOutcome,
+        arguments: &PutArguments,
+        output: &mut Output,
+    ) -> Result<(), CommandError> {
         self.blocks += 1;
         let bytes = put.block.as_ref().map(|block| block.bytes().len() as u64);
         let word = match &put.outcome {
@@ -156,8 +161,8 @@ impl PutTotals {
                 self.present += 1;
                 "already_present"
             }
-            Err(NotPut::Unput(PutError::Unknown { .. })) => "unknown",
-            Err(NotPut::Unput(_) | NotPut::Unread(_)) => "failed",
+            Err(PutFailure::Unput(PutError::Unknown { .. })) => "unknown",
+            Err(PutFailure::Unput(_) | PutFailure::Unread(_)) => "failed",
         };
         let cid = put.block.as_ref().map(|block| block.cid(arguments.codec).to_string());
         let error = put.outcome.as_ref().err().map(|error| self.complain(put, error, output));
@@ -181,28 +186,31 @@ impl PutTotals {
         output.line(text, object)
     }
 
-    fn complain(&mut self, put: &PieceOutcome, error: &NotPut, output: &Output) -> String {
+    fn complain(&mut self, put: &PiecePutOutcome, error: &PutFailure, output: &Output) -> String {
         self.failed += 1;
-        if let NotPut::Unput(error) = error {
+        if let PutFailure::Unput(error) = error {
             output.note_cause(error);
         }
         let (exit, message) = match error {
-            NotPut::Unread(error) => (Exit::Failed, causes(error)),
-            NotPut::Unput(error @ PutError::Unknown { .. }) => {
+            PutFailure::Unread(error) => (CliExitCode::Failed, causes(error)),
+            PutFailure::Unput(error @ PutError::Unknown { .. }) => {
                 let advice = "check with `blockraft has`, or put it again: that is harmless unless somebody deletes it";
-                (Exit::Unknown, format!("{}; {advice}", causes(error)))
+                (CliExitCode::Unknown, format!("{}; {advice}", causes(error)))
             }
-            NotPut::Unput(PutError::BlockTooLong { bytes, bytes_max, .. }) => {
+            PutFailure::Unput(PutError::BlockTooLong { bytes, bytes_max, .. }) => {
                 let advice = "cut it with --chunk, or serve with a larger --block-max (at most 64MiB)";
-                (Exit::Failed, format!("{bytes} bytes are over the cluster's limit of {bytes_max} per block; {advice}"))
+                (
+                    CliExitCode::Failed,
+                    format!("{bytes} bytes are over the cluster's limit of {bytes_max} per block; {advice}"),
+                )
             }
-            NotPut::Unput(PutError::Unavailable(unavailable)) => {
+            PutFailure::Unput(PutError::Unavailable(unavailable)) => {
                 (of_unavailable(unavailable), format!("the block was not put: {unavailable}"))
             }
-            NotPut::Unput(error) => (Exit::Failed, causes(error)),
+            PutFailure::Unput(error) => (CliExitCode::Failed, causes(error)),
         };
         self.exit = self.exit.max(exit);
-        self.is_unreachable |= exit == Exit::Unreachable;
+        self.is_unreachable |= exit == CliExitCode::Unreachable;
         output.complain(format_args!("putting {}: {message}", escaped(&put.source)));
         message
     }

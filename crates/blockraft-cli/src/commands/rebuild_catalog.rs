@@ -7,7 +7,7 @@ use blockraft_server::recover::data_dir_in;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -19,7 +19,7 @@ pub(crate) struct RebuildCatalogArguments {
     data: PathBuf,
 }
 
-pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let data = &arguments.data;
     data_dir_in(data).and_then(|path| request_rebuild(&path)).map_err(|error| {
         CommandError::failed(format_args!("requesting a rebuild in {}", data.display()), error.as_ref())
@@ -27,7 +27,7 @@ pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> R
     output.line("requested", || json!({ "outcome": "requested" }))?;
     output.flush()?;
     output.remark("Start the node, wait for `catalog_rebuilt` in its log, then run `blockraft scrub`.");
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 const AFTER_HELP: &str = "\

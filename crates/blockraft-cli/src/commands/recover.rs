@@ -3,19 +3,21 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal};
+use blockraft_driver::forced_recovery::{ForcedRecoveryPlan, ForcedRecoveryRefusal};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::{MemberNames, bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
-use blockraft_server::recover::{DataDirSurvey, RecoveryOutcome, further_checkpoint, is_rolled_back, recover, survey};
+use blockraft_server::recover::{
+    DataDirStateSummary, RecoveryOutcome, further_checkpoint, is_rolled_back, recover, survey,
+};
 use blockraft_server::recover::{data_dir_in, lift_fence, mark_as_rehearsal};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::pin::expiry;
-use crate::exit::{CommandError, Exit};
-use crate::member_name::{IdOrName, legend};
+use crate::exit::{CliExitCode, CommandError};
+use crate::member_name::{MemberIdOrName, legend};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -29,7 +31,7 @@ pub(crate) struct RecoverArguments {
     data: Vec<PathBuf>,
     /// The ids or names of the permanently lost nodes, such as 2,3 or db-2,db-3
     #[arg(long, value_name = "MEMBERS", value_delimiter = ',', requires = "accept_data_loss")]
-    lost: Vec<IdOrName>,
+    lost: Vec<MemberIdOrName>,
     /// Continue from an old disk snapshot of a single node, which has no other members to list in --lost
     #[arg(long, requires = "accept_data_loss", conflicts_with = "lost")]
     from_snapshot: bool,
@@ -44,7 +46,7 @@ pub(crate) struct RecoverArguments {
     rehearsal: bool,
 }
 
-pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RecoverArguments { data, lost, from_snapshot, accept_data_loss, lift_fence, rehearsal } = arguments;
     let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
     let data = data.collect::<Result<Vec<_>, _>>()?;
@@ -64,7 +66,7 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
             } else if is_new {
                 print_next_steps(survivor, output);
             }
-            Ok(Exit::Done)
+            Ok(CliExitCode::Done)
         }
         _ if *accept_data_loss => {
             Err(CommandError::usage("give --data only once: a recovery continues with a single node"))
@@ -73,7 +75,7 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
     }
 }
 
-async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, CommandError> {
+async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<CliExitCode, CommandError> {
     let mut surveys = Vec::with_capacity(directories.len());
     for path in directories {
         let surveyed = survey(path).map_err(|error| unreadable(path, &error))?;
@@ -92,7 +94,7 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
     }
     // The state that a recovery would keep, compared as in an election (Raft paper, section 5.4.1).
     let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.reach()).max();
-    for (path, DataDirSurvey { cluster, remnant }, rolled_back) in &surveys {
+    for (path, DataDirStateSummary { cluster, remnant }, rolled_back) in &surveys {
         let reachability = remnant.reach();
         let is_furthest = Some(reachability) == furthest;
         let node = remnant.node;
@@ -146,22 +148,27 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, C
         name_later_state(path, survey.remnant.reach(), output).await;
     }
     output.remark("nothing was changed; see `blockraft recover --help` before you recover one of them");
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Returns false if the node was recovered before.
-async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<bool, CommandError> {
+async fn go_on(
+    path: &Path,
+    lost: &[MemberIdOrName],
+    is_snapshot: bool,
+    output: &mut Output,
+) -> Result<bool, CommandError> {
     let failed =
         |error: anyhow::Error| CommandError::failed(format_args!("recovering {}", path.display()), error.as_ref());
     let mut names = MemberNames::default();
-    if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
-        let DataDirSurvey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
+    if lost.iter().any(|member| matches!(member, MemberIdOrName::Name(_))) {
+        let DataDirStateSummary { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
         let membership = remnant.membership();
         names = MemberNames::read(path, membership).map_err(|error| unreadable(path, &error))?;
         // After a recovery, the names of the lost members are still listed, but have no ids.
-        let is_gone = |member: &IdOrName| match member {
-            IdOrName::Id(node) => membership.is_removed(*node),
-            IdOrName::Name(name) => !names.addresses(name).is_empty() && member.among(&names).is_err(),
+        let is_gone = |member: &MemberIdOrName| match member {
+            MemberIdOrName::Id(node) => membership.is_removed(*node),
+            MemberIdOrName::Name(name) => !names.addresses(name).is_empty() && member.among(&names).is_err(),
         };
         let is_alone = membership.members().map(|(node, _)| node).eq([remnant.node]);
         if is_alone && remnant.lost_tail.is_none() && lost.iter().all(is_gone) {
@@ -176,7 +183,7 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     }
     let mut lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
     if is_snapshot {
-        let DataDirSurvey { remnant, .. } = survey(path).map_err(failed)?;
+        let DataDirStateSummary { remnant, .. } = survey(path).map_err(failed)?;
         if remnant.membership().members().count() > 1 {
             return Err(CommandError::usage(
                 "this snapshot has other members: list them in --lost, without --from-snapshot",
@@ -184,15 +191,15 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         }
         lost.insert(remnant.node);
     } else if let Some(node) = NodeFile::read(path).ok().map(|file| file.node).filter(|node| lost.contains(node)) {
-        let refusal = failed(RecoveryRefusal::SurvivorLost { node }.into());
+        let refusal = failed(ForcedRecoveryRefusal::SurvivorLost { node }.into());
         return Err(refusal.hint("for an old disk snapshot of a single node, use --from-snapshot"));
     }
     let recovered = recover(path, &lost).await.map_err(failed)?;
     let RecoveryOutcome { before: remnant, plan } = recovered;
     let node = remnant.node;
     let succession = match plan {
-        RecoveryPlan::AlreadySo => return already_so(node, output),
-        RecoveryPlan::Append(succession) => succession,
+        ForcedRecoveryPlan::AlreadySo => return already_so(node, output),
+        ForcedRecoveryPlan::Append(succession) => succession,
     };
     let position = succession.entry.head.position;
     let removed = ids(succession.removed);
@@ -259,7 +266,7 @@ fn print_next_steps(path: &Path, output: &mut Output) {
     }
 }
 
-fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, CommandError> {
+fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<CliExitCode, CommandError> {
     for path in directories {
         let failed = |error: anyhow::Error| {
             CommandError::failed(format_args!("lifting the fence of {}", path.display()), error.as_ref())
@@ -274,7 +281,7 @@ fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Com
         "next: wipe the recovered node's disk, on which it would accept writes until it reaches the others. Then \
          start the others, and replace that member",
     );
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn already_so(node: NodeId, output: &mut Output) -> Result<bool, CommandError> {

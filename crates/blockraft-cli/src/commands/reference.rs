@@ -5,7 +5,7 @@ mod rollback;
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceTarget, ReservedReferenceKind};
 use blockraft_client::{Client, Consistency, DagError, Import, Reference, ReferenceChange, ReferenceVersion};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_http::{is_symbolic_link, redirects_warnings};
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::block_counter::BlockCounter;
 use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
-use crate::exit::{CommandError, Exit, causes, of_dag};
+use crate::exit::{CliExitCode, CommandError, causes, of_dag};
 use crate::output::{Output, OutputFormat};
 use crate::removals::PinRemovals;
 use crate::span::utc;
@@ -112,7 +112,7 @@ pub(crate) struct RefRmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         RefCommand::Ls(arguments) => list(arguments, output).await,
         RefCommand::Get(arguments) => get(arguments, ReferenceView::Current, output).await,
@@ -123,7 +123,7 @@ pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit
     }
 }
 
-async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RefLsArguments { prefix, consistency, connection } = arguments;
     value_parsers::warn_of_label(&prefix, output);
     let client = connection.connect().await?;
@@ -147,7 +147,7 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Co
         }
     }
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -156,7 +156,11 @@ enum ReferenceView {
     History { long: bool },
 }
 
-async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Output) -> Result<Exit, CommandError> {
+async fn get(
+    arguments: RefGetArguments,
+    shown: ReferenceView,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let RefGetArguments { name, consistency, connection } = arguments;
     value_parsers::warn_of_label(&name, output);
     let client = connection.connect().await?;
@@ -170,7 +174,7 @@ async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Outp
     client.close().await;
     let Reference { current, history } = found.ok_or_else(|| absent(&name))?;
     let ReferenceView::History { long } = shown else {
-        return output.line(&current.target, || object(&name, &current)).map(|()| Exit::Done);
+        return output.line(&current.target, || object(&name, &current)).map(|()| CliExitCode::Done);
     };
     for setting in [current].iter().chain(&history) {
         let cid = &setting.target;
@@ -182,7 +186,7 @@ async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Outp
         }
         output.line(text, || object)?;
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// When a reference was changed, in seconds since 1970, by log index.
@@ -193,7 +197,7 @@ async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<
     Ok(records.filter_map(|record| ReferenceTarget(record.target).record::<(u64, u64)>().ok()).collect())
 }
 
-async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RefSetArguments { name, cid, expect, new, no_pin, connection } = arguments;
     let client = connection.connect().await?;
     let cid = resolved(&client, cid).await?;
@@ -241,7 +245,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Co
              space, run `blockraft pin rm --nameless {before}`."
         ));
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Moves a reference back to a tenant's version, and returns the previous CID. `None` if `cid` is no such version.
@@ -275,7 +279,7 @@ async fn pin_and_move(
     let pin = pins.add(cid, &options);
     BlockCounter::new(output.format()).of_pin(client, cid, pin).await.map_err(|error| CommandError {
         message: format!("{} wasn't set: pinning {cid}: {}", escaped(name), causes(&error)),
-        hint: (of_dag(&error) == Exit::Absent)
+        hint: (of_dag(&error) == CliExitCode::Absent)
             .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
         ..failure(&error)
     })?;
@@ -290,7 +294,7 @@ async fn pin_and_move(
     before
 }
 
-async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RefKeepArguments { name, versions, connection } = arguments;
     value_parsers::warn_of_label(&name, output);
     let client = connection.connect().await?;
@@ -310,7 +314,7 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
     if target.is_none() {
         output.warn(format_args!("there is no reference {shown} yet"));
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Refuses a target that is a symbolic link, since a site would serve the link's text.
@@ -329,9 +333,9 @@ pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Outp
     }
 }
 
-async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut deleted = Vec::new();
     for name in &arguments.names {
         value_parsers::warn_of_label(name, output);
@@ -346,7 +350,7 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
                     format_args!("{}  {word}", escaped(name)),
                     || json!({ "name": name, "before": before, "outcome": word }),
                 )?;
-                exit = exit.max(if before.is_some() { Exit::Done } else { Exit::Absent });
+                exit = exit.max(if before.is_some() { CliExitCode::Done } else { CliExitCode::Absent });
             }
             Err(failure) => exit = exit.max(output.skip(failure)?),
         }
@@ -451,7 +455,7 @@ async fn change(
         }
     }
     let message = format!("{}: too many concurrent changes of the reference; try again", escaped(name));
-    Err(CommandError::new(Exit::Failed, message))
+    Err(CommandError::new(CliExitCode::Failed, message))
 }
 
 async fn current(client: &Client, name: &str) -> Result<Option<Cid>, CommandError> {
@@ -464,17 +468,17 @@ async fn differs(client: &Client, name: &str) -> Result<CommandError, CommandErr
         Some(cid) => format!("{} wasn't changed: its CID is {cid}", escaped(name)),
         None => format!("{} wasn't changed: it doesn't exist", escaped(name)),
     };
-    Ok(CommandError::new(Exit::Failed, message))
+    Ok(CommandError::new(CliExitCode::Failed, message))
 }
 
 fn failed(name: &str, error: &DagError) -> CommandError {
-    let hint = (of_dag(error) == Exit::Unknown)
+    let hint = (of_dag(error) == CliExitCode::Unknown)
         .then(|| format!("`{}` shows whether it changed", ShellCommand::new("blockraft ref get").operand(name)));
     CommandError { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }
 
 fn absent(name: &str) -> CommandError {
-    CommandError::new(Exit::Absent, format!("there is no reference {}", escaped(name)))
+    CommandError::new(CliExitCode::Absent, format!("there is no reference {}", escaped(name)))
 }
 
 fn object(name: &str, setting: &ReferenceVersion) -> Value {
@@ -502,10 +506,10 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 }
 
 /// The prefix of the reference names that are reserved for internal use.
-const RESERVED: &str = Reserved::NAMESPACE;
+const RESERVED: &str = ReservedReferenceKind::NAMESPACE;
 
 /// The prefix of the references that record what is published under an IPNS name.
-const BINDINGS: &str = Reserved::IpnsName.prefix();
+const BINDINGS: &str = ReservedReferenceKind::IpnsName.prefix();
 
 /// How often a change is tried while others change the same reference.
 const ATTEMPTS_MAX: usize = 100;

@@ -14,7 +14,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::commands::listen_setting;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::value_parsers;
 
@@ -33,7 +33,7 @@ pub(crate) struct RelocateArguments {
     client: Vec<PathBuf>,
 }
 
-pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RelocateArguments { moves, data, client } = arguments;
     let moved = distinct(moves)?;
     // Checks all data directories before changing the first.
@@ -67,7 +67,7 @@ pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<
             || json!({ "client_dir": path.display().to_string() }),
         )?;
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 fn distinct(moves: &[(NodeId, PeerAddress)]) -> Result<MemberAddresses, CommandError> {
@@ -110,7 +110,7 @@ fn check(path: &Path, moved: &MemberAddresses) -> Result<DataDir, CommandError> 
             path.display(),
             known.join(", ")
         );
-        return Err(CommandError::new(Exit::Failed, message).hint("leave that node out"));
+        return Err(CommandError::new(CliExitCode::Failed, message).hint("leave that node out"));
     }
     open()
 }

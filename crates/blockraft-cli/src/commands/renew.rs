@@ -6,15 +6,15 @@ use std::time::Duration;
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CaDirectory;
 use blockraft_server::renewal_token::RenewalToken;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{Incarnation, NodeId};
 use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
-use crate::member_name::IdOrName;
+use crate::exit::{CliExitCode, CommandError};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 use crate::validity;
 use crate::value_parsers;
@@ -24,7 +24,7 @@ use crate::value_parsers;
 pub(crate) struct RenewArguments {
     /// With --out: the member to write a renewal token for, by id or name
     #[arg(value_name = "MEMBER")]
-    member: Option<IdOrName>,
+    member: Option<MemberIdOrName>,
     /// The member's data directory. The member may be running
     #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     data: Option<PathBuf>,
@@ -48,7 +48,7 @@ pub(crate) struct RenewArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let named = arguments.connection.id_if_given(arguments.member.as_ref()).await?;
     let (node, validity) = match (named, &arguments.out, &arguments.data, &arguments.token) {
         (None, None, Some(data), None) => CaDirectory::open(&arguments.ca)
@@ -72,10 +72,14 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
             ShellCommand::new("blockraft members renew --data DIR").option("--token", out.display())
         ));
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Result<Validity, CommandError> {
+async fn write_token(
+    arguments: &RenewArguments,
+    node: NodeId,
+    out: &Path,
+) -> Result<CertificateValidity, CommandError> {
     let dir = CaDirectory::open(&arguments.ca).map_err(|error| CommandError::certificate(&error))?;
     let at_birth =
         dir.bootstrap_record.members.iter().find(|member| member.node == node).map(|member| member.incarnation);
@@ -104,7 +108,7 @@ async fn ask_incarnation(
     let mut statuses = responses.into_iter().filter_map(|(_, status)| status.ok());
     let found = statuses.find(|status| status.node == node && status.cluster == dir.bootstrap_record.cluster);
     let message = format!("node {node} doesn't respond, or is not a member of the CA's cluster");
-    found.map(|status| status.incarnation).ok_or(CommandError::new(Exit::Failed, message))
+    found.map(|status| status.incarnation).ok_or(CommandError::new(CliExitCode::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

@@ -9,9 +9,9 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
 use crate::output::{Output, OutputFormat};
-use crate::reachability::Reachability;
+use crate::reachability::MemberReachability;
 use crate::versions::remark_on_keeper;
 
 /// Delete blocks.
@@ -27,33 +27,33 @@ pub(crate) struct RmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let asked = &client;
-    let reachability = Reachability::default();
+    let reachability = MemberReachability::default();
     let deleting =
         reachability.while_reachable(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut held = None;
     let mut was_postponed = false;
     while let Some((cid, deleted)) = deleting.next().await {
         let (ended, word, error) = match deleted {
-            Ok(DeleteOutcome::Deleted) => (Exit::Done, "deleted", None),
-            Ok(DeleteOutcome::Absent) => (Exit::Done, "absent", None),
+            Ok(DeleteOutcome::Deleted) => (CliExitCode::Done, "deleted", None),
+            Ok(DeleteOutcome::Absent) => (CliExitCode::Done, "absent", None),
             Err(error) => {
                 output.note_cause(&error);
                 if let DeleteError::Unavailable(unavailable) = &error {
                     was_postponed |= unavailable.members.iter().any(|member| may_wait_for_pin(&member.failure));
                 }
                 let ended = match &error {
-                    DeleteError::Unknown { .. } => Exit::Unknown,
+                    DeleteError::Unknown { .. } => CliExitCode::Unknown,
                     DeleteError::Unavailable(unavailable) => of_unavailable(unavailable),
-                    _ => Exit::Failed,
+                    _ => CliExitCode::Failed,
                 };
                 let word = match &error {
                     DeleteError::HeldByPin => "held",
-                    _ if ended == Exit::Unknown => "unknown",
+                    _ if ended == CliExitCode::Unknown => "unknown",
                     _ => "failed",
                 };
                 (ended, word, Some(causes(&error)))

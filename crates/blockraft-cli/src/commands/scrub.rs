@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_client::{Client, InspectError};
+use blockraft_client::{Client, InspectStorageError};
 use blockraft_input::escape::escaped;
 use blockraft_input::shell::ShellCommand;
 use blockraft_types::NodeId;
@@ -19,11 +19,11 @@ use tokio::time::sleep;
 use crate::commands::bucket::report;
 use crate::commands::status::responses::of_node;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 
-use self::catalogs::{CatalogArguments, CatalogComparisonResult};
+use self::catalogs::{CatalogComparisonResult, CompareCatalogsArguments};
 use self::losses::{LISTED_MAX, LostBlocks};
 
 #[derive(Debug, Args)]
@@ -32,10 +32,10 @@ pub(crate) struct ScrubArguments {
     #[command(flatten)]
     connection: ConnectionArguments,
     #[command(flatten)]
-    catalogs: CatalogArguments,
+    catalogs: CompareCatalogsArguments,
 }
 
-pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let ScrubArguments { connection, catalogs } = arguments;
     // The client credentials directory may not list the chosen member yet.
     let only = connection.preferred().await?;
@@ -75,9 +75,9 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     client.close().await;
     let is_intact = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
     Ok(if is_intact && catalogs.as_ref().is_none_or(CatalogComparisonResult::is_intact) {
-        Exit::Done
+        CliExitCode::Done
     } else {
-        Exit::Failed
+        CliExitCode::Failed
     })
 }
 
@@ -88,7 +88,7 @@ struct ScrubTotals {
     repaired: u64,
     unrepairable: usize,
     /// Why the pass ended early.
-    error: Option<InspectError>,
+    error: Option<InspectStorageError>,
 }
 
 async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses: &RefCell<LostBlocks>) -> ScrubTotals {
@@ -98,7 +98,7 @@ async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses
     loop {
         let page = match client.scrub(node, cursor).await {
             Ok(page) => page,
-            Err(InspectError::Unavailable(_) | InspectError::Failed { .. })
+            Err(InspectStorageError::Unavailable(_) | InspectStorageError::Failed { .. })
                 if cursor.is_some() && retries < RETRIES_MAX =>
             {
                 retries += 1;

@@ -8,7 +8,7 @@ use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::{key_file, value_parsers};
 
@@ -24,7 +24,7 @@ pub(crate) struct SecretArguments {
     ca: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let secret = match &arguments.ca {
         Some(ca) => ClusterSecret::of(CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?),
         None => ClusterSecret::generate().map_err(|error| CommandError::failed("making a secret", &error))?,
@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Ex
             )?;
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 const AFTER_HELP: &str = "\

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::task::{Context, Waker};
 
 use anyhow::anyhow;
-use blockraft_cli::serve::{self, Removed, ServeOptions, StartedNode, WhenMissing};
+use blockraft_cli::serve::{self, MissingDataDirAction, Removed, ServeOptions, StartedNode};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::size;
 use blockraft_server::address;
@@ -18,7 +18,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::interrupt::{terminate_at_end_of_input, terminate_at_hang_up};
 use crate::output::Output;
 use crate::panics;
@@ -94,13 +94,13 @@ impl StartOptions {
                 if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_directory(&data_dir) =>
             {
                 let message = format!("{} exists already; nothing was changed", data_dir.display());
-                return Err(CommandError::new(Exit::Failed, message).hint(SERVE_AGAIN));
+                return Err(CommandError::new(CliExitCode::Failed, message).hint(SERVE_AGAIN));
             }
-            Some(data_dir) if arguments.new => (data_dir, WhenMissing::InitSingleNode),
-            Some(data_dir) => (data_dir, WhenMissing::Refuse),
+            Some(data_dir) if arguments.new => (data_dir, MissingDataDirAction::InitSingleNode),
+            Some(data_dir) => (data_dir, MissingDataDirAction::Refuse),
             // An empty directory may be a mount point whose disk isn't mounted.
-            None if is_empty_directory(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), WhenMissing::Refuse),
-            None => (DEFAULT_DIR.into(), WhenMissing::InitSingleNode),
+            None if is_empty_directory(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), MissingDataDirAction::Refuse),
+            None => (DEFAULT_DIR.into(), MissingDataDirAction::InitSingleNode),
         };
         let options = ServeOptions {
             data_dir,
@@ -129,7 +129,7 @@ impl StartOptions {
     }
 }
 
-pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     streams::start_queues().map_err(|error| CommandError::failed("starting the output threads", &error))?;
     let start = StartOptions::of(&arguments)?;
     let has_plan = start.plan.is_some();
@@ -148,13 +148,13 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         let failure = CommandError::failed(attempt, error.as_ref());
         if error.is::<Removed>() {
             return CommandError {
-                exit: Exit::Removed,
+                exit: CliExitCode::Removed,
                 hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()),
                 ..failure
             };
         }
         if serve::is_rolled_back(&error) {
-            return CommandError { exit: Exit::RolledBack, ..failure }.hint(if has_plan {
+            return CommandError { exit: CliExitCode::RolledBack, ..failure }.hint(if has_plan {
                 EMPTY_THE_VOLUME
             } else {
                 REPLACE
@@ -173,7 +173,7 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         }
     };
     served.map_err(failed)?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// The advice if `VOLUME/node`, the image's default, is missing because a backup was restored into the volume itself.
@@ -217,7 +217,7 @@ async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) ->
         if signals.iter_mut().any(|signal| signal.poll_recv(&mut Context::from_waker(Waker::noop())).is_ready()) {
             return Ok(());
         }
-        start.options.missing = WhenMissing::Refuse;
+        start.options.missing = MissingDataDirAction::Refuse;
         rebuilds += 1;
     }
 }
@@ -233,7 +233,8 @@ fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, CommandError>
         Some(dir) => plan.with_host_state(dir),
         None => plan,
     });
-    plan.map(Some).map_err(|error| CommandError { exit: Exit::Usage, ..CommandError::failed("--members", &error) })
+    plan.map(Some)
+        .map_err(|error| CommandError { exit: CliExitCode::Usage, ..CommandError::failed("--members", &error) })
 }
 
 fn announce(server: &Server, output: &mut Output) -> Result<(), CommandError> {

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::cluster_config::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]
@@ -42,7 +42,7 @@ pub(crate) enum SiteCommand {
     },
 }
 
-pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let (SiteCommand::Add { connection, .. } | SiteCommand::Ls { connection } | SiteCommand::Rm { connection, .. }) =
         command;
     let client = connection.connect().await?;
@@ -55,7 +55,7 @@ pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<Ex
     done
 }
 
-async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     add_sites(client, &format!("{host}={reference}")).await.map_err(failure)?;
     if matches!(client.reference(reference, Consistency::Linearizable).await, Ok(None)) {
         let advice = "create it with `blockraft add --ref NAME DIR`";
@@ -67,10 +67,10 @@ async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) 
         output.warn(format_args!("members with {domain} in http_subdomain_hosts can't serve {host} as a site"));
     }
     output.line(format_args!("{host}  added"), || json!({ "host": host, "outcome": "added" }))?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(client: &Client, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let sites = list_sites(client).await.map_err(failure)?;
     if sites.is_none() {
         output.remark("the cluster has no sites: each member serves the http_sites of its own settings, if any");
@@ -78,12 +78,12 @@ async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError
     for (host, name) in sites.iter().flatten() {
         output.line(format_args!("{host}  {}", escaped(name)), || json!({ "host": host, "reference": name }))?;
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn remove(client: &Client, host: &str, output: &mut Output) -> Result<Exit, CommandError> {
+async fn remove(client: &Client, host: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let existed = remove_site(client, host).await.map_err(failure)?;
-    let (word, exit) = if existed { ("removed", Exit::Done) } else { ("not found", Exit::Absent) };
+    let (word, exit) = if existed { ("removed", CliExitCode::Done) } else { ("not found", CliExitCode::Absent) };
     output.line(format_args!("{host}  {word}"), || json!({ "host": host, "outcome": word }))?;
     Ok(exit)
 }

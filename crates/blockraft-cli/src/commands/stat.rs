@@ -7,9 +7,9 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{CommandError, Exit, causes, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, causes, of_unavailable};
 use crate::output::{Output, OutputFormat};
-use crate::reachability::Reachability;
+use crate::reachability::MemberReachability;
 
 /// Say how long blocks are.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ pub(super) struct StatResult<'a> {
     pub(super) error: Option<String>,
 }
 
-pub(crate) async fn run(arguments: StatArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: StatArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
     let exit = look(&client, &arguments.cids, arguments.consistency.get(), output, |stat_result, output| {
         let StatResult { cid, length, error } = stat_result;
@@ -53,21 +53,21 @@ pub(super) async fn look(
     consistency: Consistency,
     output: &mut Output,
     mut print: impl FnMut(StatResult<'_>, &mut Output) -> Result<(), CommandError>,
-) -> Result<Exit, CommandError> {
-    let reachability = Reachability::default();
+) -> Result<CliExitCode, CommandError> {
+    let reachability = MemberReachability::default();
     let looking =
         reachability.while_reachable(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
     let mut looking = std::pin::pin!(looking.buffered(LOOKS_AHEAD));
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     while let Some((cid, found)) = looking.next().await {
         let (ended, length, error) = match found {
-            Ok(Some(length)) => (Exit::Done, Some(length), None),
-            Ok(None) => (Exit::Absent, None, None),
+            Ok(Some(length)) => (CliExitCode::Done, Some(length), None),
+            Ok(None) => (CliExitCode::Absent, None, None),
             Err(StatError::Unavailable(unavailable)) => {
                 output.note_cause(&unavailable);
                 (of_unavailable(&unavailable), None, Some(unavailable.to_string()))
             }
-            Err(error) => (Exit::Failed, None, Some(causes(&error))),
+            Err(error) => (CliExitCode::Failed, None, Some(causes(&error))),
         };
         reachability.heard(ended);
         exit = exit.max(ended);

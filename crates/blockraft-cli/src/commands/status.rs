@@ -8,11 +8,11 @@ use core::time::Duration;
 use std::time::UNIX_EPOCH;
 
 use blockraft_client::unavailable::{MemberFailure, MemberFailureKind};
-use blockraft_client::{MemberAddress, NodeHealth, NodeStatus, PutTimes, StatusError};
-use blockraft_protocol::client::{Connection, GroupStatus, QuorumReserve};
+use blockraft_client::{MemberAddress, NodeHealth, NodeStatus, PutStageLatencies, StatusError};
+use blockraft_protocol::client::{Connection, GroupStatus, QuorumSafetyMargin};
 use blockraft_protocol::health::{ClusterObservations, HealthState, HealthVerdict, NodeNames, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
-use blockraft_types::{LogIndex, LostTail, NodeId};
+use blockraft_types::{LogIndex, LostLogTail, NodeId};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ use self::wait::until_ready;
 use crate::commands::bucket::report;
 use crate::commands::pin::expiry;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 use crate::size;
 use crate::span;
@@ -44,7 +44,7 @@ pub(crate) struct StatusArguments {
     check: bool,
 }
 
-pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let (statuses, unmet_condition) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
@@ -142,15 +142,15 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     }
     catalog_fault.iter().for_each(|fault| output.remark(fault));
     Ok(match unmet_condition {
-        _ if !reached => Exit::Unreachable,
+        _ if !reached => CliExitCode::Unreachable,
         _ if arguments.check => match verdict.state {
-            HealthState::Healthy => Exit::Done,
-            HealthState::Degraded => Exit::Degraded,
-            HealthState::NoQuorum => Exit::NoQuorum,
+            HealthState::Healthy => CliExitCode::Done,
+            HealthState::Degraded => CliExitCode::Degraded,
+            HealthState::NoQuorum => CliExitCode::NoQuorum,
         },
-        Some(_) => Exit::Failed,
-        None if catalog_fault.is_some() => Exit::Failed,
-        None => Exit::Done,
+        Some(_) => CliExitCode::Failed,
+        None if catalog_fault.is_some() => CliExitCode::Failed,
+        None => CliExitCode::Done,
     })
 }
 
@@ -246,18 +246,18 @@ fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
 
 /// Remarks for the operator on a node, besides its row in the table.
 fn remarks(group: &GroupStatus, names: &NodeNames) -> Vec<String> {
-    let lost = group.lost_tail.map(|LostTail { term, index }| {
+    let lost = group.lost_tail.map(|LostLogTail { term, index }| {
         format!(
             "its log lost its tail, which had reached entry {index} or later, in term {term} at the latest: it does not \
              vote until it has the lost entries again"
         )
     });
     let short = match &group.reserve {
-        Some(QuorumReserve::Short { far }) => Some(format!(
+        Some(QuorumSafetyMargin::Short { far }) => Some(format!(
             "writes will stall if another voter fails, because these members are down or behind: {}",
             far.iter().map(|node| lacking(group, *node, names)).collect::<Vec<_>>().join(", ")
         )),
-        Some(QuorumReserve::Impossible | QuorumReserve::Enough) | None => None,
+        Some(QuorumSafetyMargin::Impossible | QuorumSafetyMargin::Enough) | None => None,
     };
     lost.into_iter().chain(short).collect()
 }
@@ -276,8 +276,8 @@ fn lacking(group: &GroupStatus, node: NodeId, names: &NodeNames) -> String {
 /// tell.
 fn far(group: &GroupStatus) -> Option<Vec<u64>> {
     group.reserve.as_ref().map(|reserve| match reserve {
-        QuorumReserve::Short { far } => far.iter().map(|node| node.0).collect(),
-        QuorumReserve::Impossible | QuorumReserve::Enough => Vec::new(),
+        QuorumSafetyMargin::Short { far } => far.iter().map(|node| node.0).collect(),
+        QuorumSafetyMargin::Impossible | QuorumSafetyMargin::Enough => Vec::new(),
     })
 }
 
@@ -332,7 +332,7 @@ fn add_health(seen: &ClusterObservations, node: NodeId, object: &mut Value) {
 }
 
 /// The times of the stages of puts at a node, under the names that `bench --help` explains.
-fn stages(times: &PutTimes) -> Value {
+fn stages(times: &PutStageLatencies) -> Value {
     stage_times::object(times.stages.iter().map(|stage| (&stage.stage, &stage.times)))
 }
 

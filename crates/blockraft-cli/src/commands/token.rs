@@ -17,7 +17,7 @@ use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::key_file::restrict_stdout;
 use crate::output::Output;
 use crate::size;
@@ -79,7 +79,7 @@ pub(crate) struct RmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<CliExitCode, CommandError> {
     match command {
         TokenCommand::Add(arguments) => add(arguments, output).await,
         TokenCommand::Ls(arguments) => list(arguments, output).await,
@@ -87,7 +87,7 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
     }
 }
 
-async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn add(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let AddArguments { name, owner, scope, references, share, quota, expires, connection } = arguments;
     let scope = scope.unwrap_or(TokenScope::Pin);
     restrict_stdout()?;
@@ -125,17 +125,17 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Comma
         || json!({ "name": name.to_string(), "token": text, "owner": owner, "scope": scope.to_string(), "quota": quota, "end": end }),
     )?;
     client.close().await;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let client = arguments.connection.connect().await?;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut tokens = http_tokens::list(&client);
     while let Some(listed) = tokens.next().await {
         if let Err(error @ HttpTokenError::Foreign(_)) = listed {
             output.complain(error);
-            exit = Exit::Failed;
+            exit = CliExitCode::Failed;
         } else {
             show(&listed.map_err(failure)?, output)?;
         }
@@ -167,18 +167,18 @@ fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output
     )
 }
 
-async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
+async fn remove(arguments: RmArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RmArguments { name, connection } = arguments;
     let client = connection.connect().await?;
     let existed = http_tokens::remove(&client, &name).await.map_err(failure)?;
     let word = if existed { "removed" } else { "no such token" };
     output.line(format_args!("{name}  {word}"), || json!({ "name": name.to_string(), "outcome": word }))?;
     client.close().await;
-    Ok(if existed { Exit::Done } else { Exit::Absent })
+    Ok(if existed { CliExitCode::Done } else { CliExitCode::Absent })
 }
 
 fn failure(error: HttpTokenError) -> CommandError {
-    let failed = CommandError::new(Exit::Failed, error.to_string());
+    let failed = CommandError::new(CliExitCode::Failed, error.to_string());
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
         HttpTokenError::Exists(name) => failed.hint(format!(

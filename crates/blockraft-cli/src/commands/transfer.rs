@@ -1,26 +1,26 @@
 //! `blockraft members transfer`.
 
-use blockraft_client::{LeaderTransfer, TransferError, TransferRefusal};
+use blockraft_client::{LeaderTransfer, LeaderTransferRefusal, LeadershipTransferError};
 use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
-use crate::member_name::IdOrName;
+use crate::exit::{CliExitCode, CommandError};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct TransferArguments {
+pub(crate) struct LeaderTransferArguments {
     /// The new leader, by id or name. By default, the most up-to-date other voter
     #[arg(value_name = "MEMBER")]
-    member: Option<IdOrName>,
+    member: Option<MemberIdOrName>,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Result<Exit, CommandError> {
-    let TransferArguments { member, connection } = arguments;
+pub(crate) async fn run(arguments: LeaderTransferArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
+    let LeaderTransferArguments { member, connection } = arguments;
     let to = match &member {
         Some(member) => Some(connection.id_of(member).await?),
         None => None,
@@ -36,17 +36,19 @@ pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Re
         }
     };
     output.line(format_args!("node {leader} is the leader"), || json!({ "outcome": outcome, "leader": leader.0 }))?;
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
-fn failure(error: &TransferError) -> CommandError {
+fn failure(error: &LeadershipTransferError) -> CommandError {
     let failure = CommandError::failed("transferring leadership", error);
     match error {
-        TransferError::Refused(TransferRefusal::NotAMember(_) | TransferRefusal::NotAVoter(_)) => {
-            failure.hint("choose a voter from `blockraft members list`")
+        LeadershipTransferError::Refused(
+            LeaderTransferRefusal::NotAMember(_) | LeaderTransferRefusal::NotAVoter(_),
+        ) => failure.hint("choose a voter from `blockraft members list`"),
+        LeadershipTransferError::Forbidden | LeadershipTransferError::OldRelease { .. } => failure,
+        LeadershipTransferError::Unknown { .. } => {
+            CommandError { exit: CliExitCode::Unknown, ..failure }.hint(SEE_STATUS)
         }
-        TransferError::Forbidden | TransferError::OldRelease { .. } => failure,
-        TransferError::Unknown { .. } => CommandError { exit: Exit::Unknown, ..failure }.hint(SEE_STATUS),
         _ => failure.hint(SEE_STATUS),
     }
 }

@@ -1,7 +1,7 @@
 use clap::{Command, CommandFactory};
 
 use super::GROUPS;
-use crate::cli::{Cli, Invocation};
+use crate::cli::{Cli, ParsedCommandLine};
 
 fn not_in_one_group(program: &Command) -> Vec<&str> {
     let count = |name: &str| GROUPS.iter().flat_map(|(_, names)| *names).filter(|known| **known == name).count();
@@ -9,7 +9,7 @@ fn not_in_one_group(program: &Command) -> Vec<&str> {
 }
 
 fn help(line: &str) -> String {
-    Invocation::parse(&line.split(' ').map(Into::into).collect::<Vec<_>>()).unwrap_err().to_string()
+    ParsedCommandLine::parse(&line.split(' ').map(Into::into).collect::<Vec<_>>()).unwrap_err().to_string()
 }
 
 #[test]

@@ -2,11 +2,11 @@ use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 
 use super::table::{COMMANDS, OPTIONS, SURPLUS};
-use crate::cli::{Cli, Invocation};
+use crate::cli::{Cli, ParsedCommandLine};
 
 fn refusal(line: &str) -> Option<clap::Error> {
     let words: Vec<_> = line.split_whitespace().map(|word| word.replace("CID", "bafkqaaa").into()).collect();
-    Invocation::parse(&words).err().filter(clap::Error::use_stderr)
+    ParsedCommandLine::parse(&words).err().filter(clap::Error::use_stderr)
 }
 
 fn hint_for(typed: &str) -> String {

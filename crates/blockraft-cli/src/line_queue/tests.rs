@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-use super::{LineQueue, LossReporting};
+use super::{DroppedLineReporting, LineQueue};
 
 /// An output whose writes each wait for their result from the test.
 struct Gated {
@@ -52,7 +52,7 @@ impl Fixture {
             }
             accepted.len()
         });
-        let losses = LossReporting {
+        let losses = DroppedLineReporting {
             count: Box::new(move || _ = counted.fetch_add(1, Ordering::Relaxed)),
             report: Box::new(move |lines| drop(told.send(format!("{lines} lost")))),
         };

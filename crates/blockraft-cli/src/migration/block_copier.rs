@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_client::{Client, Consistency, DagError, OnUnknownOutcome, PutError};
+use blockraft_client::{Client, Consistency, DagError, PutError, UnknownOutcomePolicy};
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::commands::pin::{failure, open_import};
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::file_failure::file_failure;
 use crate::output::{Output, OutputFormat};
 use crate::progress::TransferProgress;
@@ -18,7 +18,7 @@ use crate::progress::TransferProgress;
 #[derive(Debug)]
 pub(crate) struct BlockCopier<'a> {
     pub(crate) client: &'a Client,
-    pub(crate) effect: RunMode,
+    pub(crate) effect: MigrationRunMode,
     /// The longest block to accept.
     pub(crate) block_max: usize,
     pub(crate) progress: TransferProgress,
@@ -41,12 +41,12 @@ enum SkipReason {
 
 /// Whether the cluster is changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RunMode {
+pub(crate) enum MigrationRunMode {
     Move,
     DryRun,
 }
 
-impl RunMode {
+impl MigrationRunMode {
     pub(crate) fn choose(self, fact: &'static str, prediction: &'static str) -> &'static str {
         if self == Self::Move { fact } else { prediction }
     }
@@ -61,7 +61,7 @@ impl RunMode {
 }
 
 impl<'a> BlockCopier<'a> {
-    pub(crate) fn new(client: &'a Client, effect: RunMode, block_max: usize, format: OutputFormat) -> Self {
+    pub(crate) fn new(client: &'a Client, effect: MigrationRunMode, block_max: usize, format: OutputFormat) -> Self {
         let progress = TransferProgress::new(None, format);
         let output = Output::new(format);
         Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
@@ -73,8 +73,8 @@ impl<'a> BlockCopier<'a> {
         work: impl Future<Output = Result<T, CommandError>>,
     ) -> Result<T, CommandError> {
         let import = match self.effect {
-            RunMode::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
-            RunMode::DryRun => None,
+            MigrationRunMode::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
+            MigrationRunMode::DryRun => None,
         };
         let done = work.await;
         self.progress.finish();
@@ -95,11 +95,11 @@ impl<'a> BlockCopier<'a> {
     pub(crate) async fn put(&self, blocks: Vec<Block>) -> Result<(), CommandError> {
         let names: Vec<(Multihash, u64)> =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).collect();
-        if self.effect == RunMode::DryRun {
+        if self.effect == MigrationRunMode::DryRun {
             names.iter().for_each(|(_, bytes)| self.count(*bytes));
             return Ok(());
         }
-        let outcomes = self.client.put_many(blocks, OnUnknownOutcome::Resolve).await;
+        let outcomes = self.client.put_many(blocks, UnknownOutcomePolicy::Resolve).await;
         for ((name, bytes), outcome) in names.into_iter().zip(outcomes) {
             match outcome {
                 Ok(_) => self.count(bytes),
@@ -169,8 +169,8 @@ impl<'a> BlockCopier<'a> {
         self.left_out.lock().len()
     }
 
-    pub(crate) fn exit(&self) -> Exit {
-        if self.left_out() == 0 { Exit::Done } else { Exit::Failed }
+    pub(crate) fn exit(&self) -> CliExitCode {
+        if self.left_out() == 0 { CliExitCode::Done } else { CliExitCode::Failed }
     }
 }
 

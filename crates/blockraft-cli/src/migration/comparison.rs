@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::exit::CommandError;
-use crate::migration::block_copier::{BlockCopier, RunMode};
+use crate::migration::block_copier::{BlockCopier, MigrationRunMode};
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::pin_list::PinList;
 use crate::output::{Output, OutputFormat};
@@ -30,7 +30,7 @@ pub(crate) struct ClusterPinMatch {
 
 /// The number of pins with each kind of difference.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct DifferenceCounts {
+pub(crate) struct PinDifferenceCounts {
     pub(crate) lacking: u64,
     pub(crate) only_in_cluster: u64,
     pub(crate) other_expiry: u64,
@@ -41,9 +41,9 @@ pub(crate) async fn compare(
     copier: &BlockCopier<'_>,
     pins: &mut PinList,
     output: &Output,
-) -> Result<DifferenceCounts, CommandError> {
+) -> Result<PinDifferenceCounts, CommandError> {
     let mut differences = check_cluster(copier, pins, output).await?;
-    if copier.effect == RunMode::Move {
+    if copier.effect == MigrationRunMode::Move {
         let (equal, lacking) = check_source(copier.client, pins, output).await?;
         let remedy = match lacking {
             0 => "",
@@ -72,7 +72,7 @@ async fn check_cluster(
     copier: &BlockCopier<'_>,
     pins: &mut PinList,
     output: &Output,
-) -> Result<DifferenceCounts, CommandError> {
+) -> Result<PinDifferenceCounts, CommandError> {
     let hasher = RandomState::new();
     let key = |root: &Cid, extent: PinExtent, name: &str| pin_key(&hasher, root, extent, name);
     let mut expiries = Vec::new();
@@ -86,7 +86,7 @@ async fn check_cluster(
     expiries.sort_unstable_by_key(|(key, expiry)| (*key, Reverse(*expiry)));
     expiries.dedup_by_key(|(key, _)| *key);
 
-    let mut found = DifferenceCounts::default();
+    let mut found = PinDifferenceCounts::default();
     let mut search = PinSearch::default();
     loop {
         let page = copier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
@@ -96,7 +96,7 @@ async fn check_cluster(
             let (count, difference) = match index.ok().and_then(|index| expiries.get(index)) {
                 None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
                 Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
-                Some(&(_, theirs)) if ours < theirs && copier.effect == RunMode::Move => {
+                Some(&(_, theirs)) if ours < theirs && copier.effect == MigrationRunMode::Move => {
                     (&mut found.other_expiry, "expires earlier in the cluster")
                 }
                 Some(_) => continue,
@@ -146,13 +146,13 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
 
 /// The pins that the cluster has only with an owner. An import doesn't rely on them, and adds its own.
 #[derive(Debug)]
-pub(crate) struct OwnedPins {
+pub(crate) struct TenantOwnedPins {
     hasher: RandomState,
     /// By the hash of root, extent and name: whether all such pins have an owner.
     pins: BTreeMap<u64, bool>,
 }
 
-impl OwnedPins {
+impl TenantOwnedPins {
     pub(crate) async fn of(client: &Client) -> Result<Self, CommandError> {
         let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
         // This check only avoids a needless listing. Errors are ignored, since the listing reports them.

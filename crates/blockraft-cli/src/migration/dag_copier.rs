@@ -8,9 +8,9 @@ use blockraft_files::dag::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use tokio::sync::watch;
 
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::file_failure::file_failure;
-use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
+use crate::migration::block_copier::{BATCH, BlockCopier, MigrationRunMode};
 use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources};
 
 #[derive(Debug)]
@@ -24,12 +24,12 @@ pub(crate) struct DagCopier<'a> {
 
 /// An error that stops the work on a pin.
 #[derive(Debug)]
-pub(crate) enum CopyError {
+pub(crate) enum DagCopyError {
     Postponed,
     Command(CommandError),
 }
 
-struct PinWalk<'a> {
+struct PinCopyWalk<'a> {
     wanted: Vec<Cid>,
     extent: PinExtent,
     search: &'a BlockSearch,
@@ -37,7 +37,7 @@ struct PinWalk<'a> {
     obstacle: Option<String>,
 }
 
-impl From<CommandError> for CopyError {
+impl From<CommandError> for DagCopyError {
     fn from(failure: CommandError) -> Self {
         Self::Command(failure)
     }
@@ -56,8 +56,8 @@ impl<'a> DagCopier<'a> {
         wanted: Vec<Cid>,
         extent: PinExtent,
         search: &BlockSearch,
-    ) -> Result<Option<String>, CopyError> {
-        let mut walk = PinWalk { wanted, extent, search, obstacle: None };
+    ) -> Result<Option<String>, DagCopyError> {
+        let mut walk = PinCopyWalk { wanted, extent, search, obstacle: None };
         let mut seen = BTreeSet::new();
         while !walk.wanted.is_empty() {
             if seen.len() > SEEN_MAX {
@@ -98,9 +98,9 @@ impl<'a> DagCopier<'a> {
         &self,
         names: &[Multihash],
         batch: Vec<(Multihash, Cid)>,
-        walk: &mut PinWalk<'_>,
-    ) -> Result<(), CopyError> {
-        let looks_below = self.copier.effect == RunMode::DryRun && walk.extent == PinExtent::Recursive;
+        walk: &mut PinCopyWalk<'_>,
+    ) -> Result<(), DagCopyError> {
+        let looks_below = self.copier.effect == MigrationRunMode::DryRun && walk.extent == PinExtent::Recursive;
         let mut absent = Vec::new();
         for ((name, cid), is_present) in batch.into_iter().zip(self.copier.has(names).await?) {
             if self.copier.is_left_out(&name) {
@@ -132,12 +132,12 @@ impl<'a> DagCopier<'a> {
                 Err(FetchFailure::Postponed) => {
                     drop(responses);
                     self.copier.put(blocks).await?;
-                    return Err(CopyError::Postponed);
+                    return Err(DagCopyError::Postponed);
                 }
                 Err(FetchFailure::AllGone(reason)) => {
                     let message = format!("fetching block {cid}: {reason}");
                     let hint = "fix that, and repeat the command: it continues where it stopped";
-                    return Err(CommandError::new(Exit::Failed, message).hint(hint).into());
+                    return Err(CommandError::new(CliExitCode::Failed, message).hint(hint).into());
                 }
             }
         }
@@ -145,7 +145,7 @@ impl<'a> DagCopier<'a> {
     }
 }
 
-impl PinWalk<'_> {
+impl PinCopyWalk<'_> {
     fn follow(&mut self, cid: &Cid, bytes: &[u8]) {
         if self.extent == PinExtent::Recursive {
             match links(cid.codec(), bytes, LinksLimits::WIDE) {

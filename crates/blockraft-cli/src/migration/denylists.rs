@@ -14,14 +14,14 @@ use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
 
 use crate::commands::cluster_config::failure;
-use crate::exit::{CommandError, Exit};
-use crate::migration::block_copier::RunMode;
+use crate::exit::{CliExitCode, CommandError};
+use crate::migration::block_copier::MigrationRunMode;
 use crate::output::Output;
 
 /// Stores the lists that a Kubo with this repository obeys. Call it before the first block is copied.
 pub(crate) async fn migrate(
     client: &Client,
-    effect: RunMode,
+    effect: MigrationRunMode,
     repository: &Path,
     output: &Output,
 ) -> Result<(), CommandError> {
@@ -80,7 +80,7 @@ fn read(file: &Path, output: &Output) -> Result<Option<String>, CommandError> {
     let rules = rules.map_err(|error| CommandError::failed(format_args!("reading {shown}"), &error))?;
     let list: Denylist = rules.parse().map_err(|error: ParseDenylistError| {
         let message = format!("no block was copied, because line {} of {shown} is not a valid rule", error.line);
-        CommandError::new(Exit::Failed, message)
+        CommandError::new(CliExitCode::Failed, message)
             .hint("correct the line or put `#` in front of it, and run the command again")
     })?;
     for warning in list.warnings(&rules) {
@@ -92,7 +92,7 @@ fn read(file: &Path, output: &Output) -> Result<Option<String>, CommandError> {
 /// Returns the key of the list, and whether the cluster already had all of `rules` there.
 async fn store(
     client: &Client,
-    effect: RunMode,
+    effect: MigrationRunMode,
     file: &Path,
     rules: &str,
 ) -> Result<(String, bool), ClusterSettingError> {
@@ -104,7 +104,7 @@ async fn store(
             return Ok((key, true));
         }
         if stored.is_none_or(|stored| begins_with_lines(rules, &stored)) {
-            if effect == RunMode::Move {
+            if effect == MigrationRunMode::Move {
                 cluster_settings::set(client, &key, rules).await?;
             }
             return Ok((key, false));

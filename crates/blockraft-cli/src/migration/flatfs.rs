@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks::kubo_layout::entries::{Entries, Entry};
+use blockraft_blocks::kubo_layout::entries::{BlockDirectoryEntries, Entry};
 use blockraft_blocks::kubo_layout::names::{SHARDING, decode_key};
 use blockraft_blocks::kubo_layout::sharding;
 use blockraft_blocks::{Block, Cid, Multihash};
@@ -16,20 +16,20 @@ use serde_json::json;
 
 use crate::block_counter::BlockCounter;
 use crate::commands::pin::failure;
-use crate::exit::{CommandError, Exit, causes};
-use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
+use crate::exit::{CliExitCode, CommandError, causes};
+use crate::migration::block_copier::{BATCH, BlockCopier, MigrationRunMode};
 use crate::migration::denylists;
-use crate::migration::keep_list::KeepList;
-use crate::migration::not_migrated::{self, KeyReporting};
+use crate::migration::keep_list::KeepAllBlocksDag;
+use crate::migration::not_migrated::{self, KeyMigrationReporting};
 use crate::output::{Output, OutputFormat};
 use crate::size;
 
 pub(crate) async fn run(
     copier: &BlockCopier<'_>,
     path: &Path,
-    keys: KeyReporting,
+    keys: KeyMigrationReporting,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let dir = find(path)?;
     let repository = dir.parent().filter(|_| dir.file_name().is_some());
     let repository = repository.map_or_else(|| dir.join(".."), Path::to_owned);
@@ -44,13 +44,13 @@ async fn take_all(
     dir: &Path,
     uncounted: &str,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let source = escaped(dir.display()).to_string();
     let mut present = 0_u64;
     let mut skipped = 0_u64;
-    let mut list = KeepList::default();
+    let mut list = KeepAllBlocksDag::default();
     let failed = |error: io::Error| CommandError::failed(format_args!("reading {source}"), &error);
-    for shard in Entries::of_root(dir).and_then(sorted).map_err(failed)? {
+    for shard in BlockDirectoryEntries::of_root(dir).and_then(sorted).map_err(failed)? {
         let listed = files_of(shard.path()).unwrap_or_else(|error| {
             skipped += 1;
             let shard = escaped(shard.path().display());
@@ -70,7 +70,7 @@ async fn take_all(
         }
         for batch in files.chunks(BATCH) {
             present += take_over(copier, batch).await?;
-            if copier.effect == RunMode::Move {
+            if copier.effect == MigrationRunMode::Move {
                 batch.iter().filter(|(name, _)| !copier.is_left_out(name)).for_each(|(name, _)| list.add(*name));
                 list.store(copier.client).await?;
             }
@@ -94,7 +94,7 @@ async fn take_all(
         size::human(bytes),
         effect.choose("taken over", "would be taken over")
     ));
-    if effect == RunMode::DryRun {
+    if effect == MigrationRunMode::DryRun {
         output.remark(format_args!(
             "All pins and MFS (`ipfs files`) would be skipped: they can only be read from a running Kubo. One pin, \
              {PIN_NAME}, would protect all blocks."
@@ -105,11 +105,15 @@ async fn take_all(
              then release the rest with `blockraft pin rm --name {PIN_NAME} {root}`."
         ));
     }
-    Ok(if skipped == 0 { copier.exit() } else { Exit::Failed })
+    Ok(if skipped == 0 { copier.exit() } else { CliExitCode::Failed })
 }
 
 /// Pins all blocks of the list, and returns the root of that pin; `None` if the list is empty.
-async fn pin_all(copier: &BlockCopier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, CommandError> {
+async fn pin_all(
+    copier: &BlockCopier<'_>,
+    mut list: KeepAllBlocksDag,
+    output: &Output,
+) -> Result<Option<Cid>, CommandError> {
     let Some(root) = list.finish() else { return Ok(None) };
     list.store(copier.client).await?;
     let pins = copier.client.pin_set();
@@ -133,8 +137,10 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
     };
     let Some(dir) = dirs.into_iter().find(has_sharding) else {
-        let failure =
-            CommandError::new(Exit::Failed, format!("{told} is not a Kubo block store: the file SHARDING is missing"));
+        let failure = CommandError::new(
+            CliExitCode::Failed,
+            format!("{told} is not a Kubo block store: the file SHARDING is missing"),
+        );
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));
@@ -144,7 +150,7 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
         .map_err(|error| CommandError::failed(format_args!("reading {told}/SHARDING"), &error))?;
     if !sharding::is_version_1(&text) {
         let message = format!("{told} has blocks in an unknown format: {}", escaped(text.trim()));
-        return Err(CommandError::new(Exit::Failed, message)
+        return Err(CommandError::new(CliExitCode::Failed, message)
             .hint("start Kubo with `ipfs daemon`, and import from its address: --from http://127.0.0.1:5001"));
     }
     Ok(dir)
@@ -152,10 +158,10 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
 
 /// The block files of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
 fn files_of(shard: &Path) -> io::Result<Vec<Entry>> {
-    if fs::metadata(shard)?.is_dir() { sorted(Entries::of_shard(shard)?) } else { Ok(Vec::new()) }
+    if fs::metadata(shard)?.is_dir() { sorted(BlockDirectoryEntries::of_shard(shard)?) } else { Ok(Vec::new()) }
 }
 
-fn sorted(entries: Entries) -> io::Result<Vec<Entry>> {
+fn sorted(entries: BlockDirectoryEntries) -> io::Result<Vec<Entry>> {
     let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.sort_unstable();
     Ok(entries)

@@ -12,14 +12,14 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 /// The text is UTF-8, or UTF-16 with a byte order mark.
 ///
 /// A line of other text is an item too, and so is the missing end of an array. The caller's parser refuses those.
-pub(crate) struct JsonObjects<'a> {
+pub(crate) struct JsonObjectReader<'a> {
     bytes: Peekable<io::Bytes<BufReader<Box<dyn Read + 'a>>>>,
     is_utf16: bool,
     line: u64,
     is_in_array: bool,
 }
 
-impl<'a> JsonObjects<'a> {
+impl<'a> JsonObjectReader<'a> {
     pub(crate) fn new(mut source: impl Read + 'a) -> io::Result<Self> {
         let mut start = Vec::new();
         source.by_ref().take(2).read_to_end(&mut start)?;

@@ -4,7 +4,7 @@
 //! root, and a repeated import therefore adds no second pin.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_client::{Client, OnUnknownOutcome};
+use blockraft_client::{Client, UnknownOutcomePolicy};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 
 use crate::exit::CommandError;
@@ -12,14 +12,14 @@ use crate::file_failure::file_failure;
 
 /// The DAG under construction. Its memory use grows with the logarithm of the number of blocks.
 #[derive(Debug, Default)]
-pub(super) struct KeepList {
+pub(super) struct KeepAllBlocksDag {
     /// The links that aren't in a list block yet, for each level from the leaves up.
     levels: Vec<Vec<Cid>>,
     /// List blocks that have yet to be stored.
     unstored: Vec<Block>,
 }
 
-impl KeepList {
+impl KeepAllBlocksDag {
     pub(super) fn add(&mut self, block: Multihash) {
         self.link(0, Cid::v1(Codec::RAW, block));
     }
@@ -39,7 +39,7 @@ impl KeepList {
         if self.unstored.is_empty() {
             return Ok(());
         }
-        for outcome in client.put_many(core::mem::take(&mut self.unstored), OnUnknownOutcome::Resolve).await {
+        for outcome in client.put_many(core::mem::take(&mut self.unstored), UnknownOutcomePolicy::Resolve).await {
             outcome.map_err(|error| file_failure("storing the list of imported blocks", &error))?;
         }
         Ok(())
@@ -71,13 +71,13 @@ mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
     use blockraft_files::dag::dag_pb::PbNode;
 
-    use super::{KeepList, LINKS_PER_BLOCK};
+    use super::{KeepAllBlocksDag, LINKS_PER_BLOCK};
 
     #[test]
     fn the_root_leads_to_every_block() {
         for count in [0, 1, LINKS_PER_BLOCK, LINKS_PER_BLOCK + 1, LINKS_PER_BLOCK * LINKS_PER_BLOCK + 1] {
             let mut names = Vec::from_iter((0..count).map(|it| Multihash::of(HashCode::Sha2_256, &it.to_le_bytes())));
-            let mut list = KeepList::default();
+            let mut list = KeepAllBlocksDag::default();
             for name in &names {
                 list.add(*name);
             }

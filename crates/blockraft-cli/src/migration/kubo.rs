@@ -17,24 +17,24 @@ use tokio::time::timeout;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::commands::status::responses::has_lost_blocks;
-use crate::exit::{CommandError, Exit, causes};
-use crate::migration::block_copier::{BlockCopier, RunMode, admin_refusal};
-use crate::migration::comparison::{ClusterPinMatch, DifferenceCounts, OwnedPins, compare};
-use crate::migration::dag_copier::{CopyError, DagCopier};
+use crate::exit::{CliExitCode, CommandError, causes};
+use crate::migration::block_copier::{BlockCopier, MigrationRunMode, admin_refusal};
+use crate::migration::comparison::{ClusterPinMatch, PinDifferenceCounts, TenantOwnedPins, compare};
+use crate::migration::dag_copier::{DagCopier, DagCopyError};
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::mfs::{MergeResult, is_barring, merge};
-use crate::migration::not_migrated::{self, KeyReporting};
+use crate::migration::not_migrated::{self, KeyMigrationReporting};
 use crate::migration::pin_list::PinList;
 use crate::migration::pinset;
-use crate::migration::preview::DryRunAccess;
+use crate::migration::preview::DryRunBlockAccess;
 use crate::migration::rpc::{KuboRpc, RpcError};
-use crate::migration::sources::{BlockSearch, KuboSources, OnSilence};
+use crate::migration::sources::{BlockSearch, KuboSources, UnresponsiveKuboPolicy};
 use crate::output::{Output, OutputFormat};
 use crate::size;
 
 /// Where the list of pins comes from.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum PinSource<'a> {
+pub(crate) enum PinListSource<'a> {
     Kubo(&'a KuboRpc),
     Pinset(&'a Path),
 }
@@ -49,7 +49,7 @@ enum MigrationOutcome {
 
 /// The number of pins with each outcome.
 #[derive(Clone, Copy, Debug, Default)]
-struct OutcomeCounts {
+struct PinOutcomeCounts {
     pinned: u64,
     present: u64,
     skipped: u64,
@@ -63,7 +63,7 @@ struct KuboMigration<'a> {
     copier: &'a BlockCopier<'a>,
     dag_copier: DagCopier<'a>,
     /// Only a dry run needs these.
-    owned: Option<OwnedPins>,
+    owned: Option<TenantOwnedPins>,
     /// Whether a dry run must look at the blocks of existing pins too, because some block is lost.
     checks_existing_pins: bool,
     /// The cluster's time at the start, in milliseconds since 1970.
@@ -73,24 +73,28 @@ struct KuboMigration<'a> {
 pub(crate) async fn run(
     copier: &BlockCopier<'_>,
     rpcs: &[KuboRpc],
-    from: PinSource<'_>,
-    keys: KeyReporting,
+    from: PinListSource<'_>,
+    keys: KeyMigrationReporting,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let (mut pins, source) = match from {
-        PinSource::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
-        PinSource::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
+        PinListSource::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
+        PinListSource::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
     let client = copier.client;
-    let mut counts = OutcomeCounts::default();
-    let owned = if copier.effect == RunMode::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
+    let mut counts = PinOutcomeCounts::default();
+    let owned = if copier.effect == MigrationRunMode::DryRun {
+        Some(Box::pin(TenantOwnedPins::of(client)).await?)
+    } else {
+        None
+    };
     let dag_copier = DagCopier::new(KuboSources::new(rpcs, copier.block_max), copier);
-    let checks_existing_pins = copier.effect == RunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
+    let checks_existing_pins = copier.effect == MigrationRunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
     let started = client.cluster_time().await.now();
     let moving = KuboMigration { client, copier, dag_copier, owned, checks_existing_pins, started };
     let moved = copier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
-        let PinSource::Kubo(rpc) = from else { return Ok(Exit::Done) };
+        let PinListSource::Kubo(rpc) = from else { return Ok(CliExitCode::Done) };
         moving.migrate_mfs(rpc, &mut counts, output).await
     });
     let exit = moved.await.map_err(|failure| match failure.hint {
@@ -98,23 +102,23 @@ pub(crate) async fn run(
         Some(_) => failure,
     })?;
     output.flush()?;
-    not_migrated::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
+    not_migrated::of_kubos(rpcs, matches!(from, PinListSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
 
     let done = copier.done();
-    let OutcomeCounts { pinned, present, skipped, failed, paths_left } = counts;
+    let PinOutcomeCounts { pinned, present, skipped, failed, paths_left } = counts;
     let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);
     output.remark(match copier.effect {
-        RunMode::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
-        RunMode::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
+        MigrationRunMode::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
+        MigrationRunMode::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
     });
     if 0 < skipped {
         output.remark(format_args!("{skipped} pins skipped: they have expired, or are part of another pin"));
     }
-    if let (RunMode::Move, PinSource::Kubo(rpc)) = (copier.effect, from) {
+    if let (MigrationRunMode::Move, PinListSource::Kubo(rpc)) = (copier.effect, from) {
         // Kubo may have got further pins meanwhile.
         pins = listed(rpc).await?;
     }
-    let DifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(copier, &mut pins, output).await?;
+    let PinDifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(copier, &mut pins, output).await?;
     if output.format() == OutputFormat::Json {
         let mut sums = json!({
             "source": source, "pinned": pinned, "present": present, "failed": failed, "blocks": done.blocks,
@@ -133,7 +137,7 @@ pub(crate) async fn run(
         }
         output.line("", || copier.effect.marked(sums))?;
     }
-    Ok(exit.max(if failed + lacking == 0 { copier.exit() } else { Exit::Failed }))
+    Ok(exit.max(if failed + lacking == 0 { copier.exit() } else { CliExitCode::Failed }))
 }
 
 async fn listed(rpc: &KuboRpc) -> Result<PinList, CommandError> {
@@ -155,7 +159,7 @@ impl KuboMigration<'_> {
     async fn all(
         &self,
         pins: &mut PinList,
-        counts: &mut OutcomeCounts,
+        counts: &mut PinOutcomeCounts,
         output: &mut Output,
     ) -> Result<(), CommandError> {
         let mut postponed = PinList::new()?;
@@ -163,7 +167,7 @@ impl KuboMigration<'_> {
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
             // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
-            let postponed = (self.copier.effect != RunMode::DryRun).then_some(&mut postponed);
+            let postponed = (self.copier.effect != MigrationRunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
         // Pins for a Kubo that soon responds again must not queue behind pins for a Kubo that stays unresponsive.
@@ -181,10 +185,11 @@ impl KuboMigration<'_> {
         &self,
         pins: impl Iterator<Item = Result<ForeignPin, CommandError>>,
         mut postponed: Option<&mut PinList>,
-        counts: &mut OutcomeCounts,
+        counts: &mut PinOutcomeCounts,
         output: &mut Output,
     ) -> Result<(), CommandError> {
-        let on_silence = if postponed.is_some() { OnSilence::Postpone } else { OnSilence::Wait };
+        let on_silence =
+            if postponed.is_some() { UnresponsiveKuboPolicy::Postpone } else { UnresponsiveKuboPolicy::Wait };
         let take = |pin: Result<ForeignPin, CommandError>| async move {
             let pin = pin?;
             let outcome = self.take_over(&pin, &BlockSearch::new(on_silence)).await;
@@ -194,8 +199,8 @@ impl KuboMigration<'_> {
         while let Some((pin, outcome)) = outcomes.try_next().await? {
             match outcome {
                 Ok(outcome) => self.copier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
-                Err(CopyError::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
-                Err(CopyError::Command(failure)) => return Err(failure),
+                Err(DagCopyError::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
+                Err(DagCopyError::Command(failure)) => return Err(failure),
             }
         }
         Ok(())
@@ -205,7 +210,7 @@ impl KuboMigration<'_> {
         &self,
         pin: &ForeignPin,
         outcome: MigrationOutcome,
-        counts: &mut OutcomeCounts,
+        counts: &mut PinOutcomeCounts,
         output: &mut Output,
     ) -> Result<(), CommandError> {
         let (word, count, error) = match outcome {
@@ -220,7 +225,7 @@ impl KuboMigration<'_> {
             let outcome_text = effect.choose("isn't pinned", "would stay behind");
             output.complain(escaped(format_args!("{} {outcome_text}: {error}", pin.title())));
         }
-        if output.format() == OutputFormat::Text && (word != "pinned" || effect == RunMode::DryRun) {
+        if output.format() == OutputFormat::Text && (word != "pinned" || effect == MigrationRunMode::DryRun) {
             return Ok(());
         }
         let gap = if name.is_empty() { "" } else { "  " };
@@ -231,7 +236,7 @@ impl KuboMigration<'_> {
     }
 
     /// Fetches the missing blocks of a pin, and sets it.
-    async fn take_over(&self, pin: &ForeignPin, search: &BlockSearch) -> Result<MigrationOutcome, CopyError> {
+    async fn take_over(&self, pin: &ForeignPin, search: &BlockSearch) -> Result<MigrationOutcome, DagCopyError> {
         let (root, options) = match pin.request() {
             _ if pin.is_needless(self.started) => return Ok(MigrationOutcome::Skipped),
             Ok(request) => request,
@@ -252,7 +257,7 @@ impl KuboMigration<'_> {
                 return Ok(MigrationOutcome::Failed(reason.to_owned()));
             }
         }
-        if self.copier.effect == RunMode::DryRun {
+        if self.copier.effect == MigrationRunMode::DryRun {
             let obstacle = self.dag_copier.fetch(vec![root], options.extent, search).await?;
             return Ok(obstacle.map_or(MigrationOutcome::Pinned, MigrationOutcome::Failed));
         }
@@ -283,15 +288,15 @@ impl KuboMigration<'_> {
     async fn migrate_mfs(
         &self,
         rpc: &KuboRpc,
-        counts: &mut OutcomeCounts,
+        counts: &mut PinOutcomeCounts,
         output: &Output,
-    ) -> Result<Exit, CommandError> {
+    ) -> Result<CliExitCode, CommandError> {
         let root = match rpc.mutable_root().await {
             Ok(Some(root)) => root,
-            Ok(None) => return Ok(Exit::Done),
+            Ok(None) => return Ok(CliExitCode::Done),
             Err(error) => {
                 output.warn(format_args!("MFS (`ipfs files`) may not have been migrated: {}", causes(&error)));
-                return Ok(Exit::Done);
+                return Ok(CliExitCode::Done);
             }
         };
         let effect = self.copier.effect;
@@ -301,7 +306,7 @@ impl KuboMigration<'_> {
         if let Some(error) = barred {
             let advice = "repeat the command as the client admin";
             output.warn(format_args!("the files of `ipfs files` {outcome_text}: {}; {advice}", causes(&error)));
-            return Ok(Exit::Done);
+            return Ok(CliExitCode::Done);
         }
         self.copier.progress.suspend(|| {
             for (path, failure) in &failed {
@@ -312,19 +317,19 @@ impl KuboMigration<'_> {
                     ..CommandError::new(failure.exit, message)
                 });
             }
-            if effect == RunMode::Move {
+            if effect == MigrationRunMode::Move {
                 let failed = failed.len();
                 output.remark(format_args!("{added} files and folders of `ipfs files` taken over, {failed} failed"));
             }
         });
-        Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
+        Ok(if failed.is_empty() { CliExitCode::Done } else { CliExitCode::Failed })
     }
 
     async fn merge_mfs(&self, root: Cid) -> Result<MergeResult, CommandError> {
         let client = self.client;
         let effect = self.copier.effect;
         let mut barred = admin_refusal(client).await;
-        if barred.is_none() && effect == RunMode::Move {
+        if barred.is_none() && effect == MigrationRunMode::Move {
             let probe = client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN)).await;
             barred = probe.err().filter(is_barring);
         }
@@ -333,17 +338,18 @@ impl KuboMigration<'_> {
         }
         // Pinning reports the missing blocks, including those below present ones.
         let pin = ForeignPin { cid: root.to_string(), name: MFS_PIN.to_owned(), ..ForeignPin::default() };
-        let fetched = match self.take_over(&pin, &BlockSearch::new(OnSilence::Wait)).await {
-            Err(CopyError::Command(failure)) => return Err(failure),
+        let fetched = match self.take_over(&pin, &BlockSearch::new(UnresponsiveKuboPolicy::Wait)).await {
+            Err(DagCopyError::Command(failure)) => return Err(failure),
             outcome => outcome.ok(),
         };
-        if effect == RunMode::Move {
+        if effect == MigrationRunMode::Move {
             return merge(self.copier, client, root).await;
         }
-        let mut merged = merge(self.copier, &DryRunAccess { client, sources: &self.dag_copier.sources }, root).await?;
+        let mut merged =
+            merge(self.copier, &DryRunBlockAccess { client, sources: &self.dag_copier.sources }, root).await?;
         // Only a real run, which adds pins, can find the paths that the missing blocks belong to.
         if let Some(MigrationOutcome::Failed(reason)) = fetched {
-            merged.failed.push(("a part".to_owned(), CommandError::new(Exit::Failed, reason)));
+            merged.failed.push(("a part".to_owned(), CommandError::new(CliExitCode::Failed, reason)));
         }
         Ok(merged)
     }

@@ -11,8 +11,8 @@ use blockraft_files::{BlockAccess, EntryKind, list};
 use futures::TryStreamExt;
 
 use crate::commands::pin::failure;
-use crate::exit::{CommandError, Exit, causes};
-use crate::migration::block_copier::{BlockCopier, RunMode};
+use crate::exit::{CliExitCode, CommandError, causes};
+use crate::migration::block_copier::{BlockCopier, MigrationRunMode};
 
 /// The result of a merge.
 #[derive(Debug, Default)]
@@ -68,7 +68,7 @@ pub(super) async fn merge(
                 ahead.push(batch);
             }
             (Err(error), [item], _) => {
-                merged.failed.push((item.path.to_string(), CommandError::new(Exit::Failed, reason_of(&error))));
+                merged.failed.push((item.path.to_string(), CommandError::new(CliExitCode::Failed, reason_of(&error))));
             }
             (Err(_), ..) => {
                 let second = batch.split_off(batch.len() / 2);
@@ -127,7 +127,7 @@ async fn take(
         }
         let stored =
             draft.store().await.map_err(|error| CommandError::failed("storing the merged MFS directories", &error))?;
-        if copier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
+        if copier.effect == MigrationRunMode::DryRun || before.as_ref() == Some(&stored.root) {
             return Ok((taken, Ok(())));
         }
         match publish(copier.client, before, stored.root).await {
@@ -149,7 +149,7 @@ async fn merge_item<'a>(
         Ok(ours) if ours.cid == theirs.cid => Ok(MergeOutcome::Present),
         Ok(ours) if ours.kind != EntryKind::Directory || theirs.kind != EntryKind::Directory => {
             Ok(MergeOutcome::Failed(CommandError::new(
-                Exit::Failed,
+                CliExitCode::Failed,
                 "the cluster has different content at this path; move it, and try again",
             )))
         }
@@ -179,7 +179,7 @@ async fn merge_item<'a>(
 
 /// The failure of one entry.
 fn failed(error: &(dyn std::error::Error + 'static)) -> CommandError {
-    CommandError::new(Exit::Failed, causes(error)).caused_by(error)
+    CommandError::new(CliExitCode::Failed, causes(error)).caused_by(error)
 }
 
 /// The usual message for an incomplete pin names the root, which would mean nothing to the user here.

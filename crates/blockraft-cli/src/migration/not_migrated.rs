@@ -23,7 +23,7 @@ use crate::output::Output;
 
 /// Whether `--keys` reports on the keys of the only source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeyReporting {
+pub(crate) enum KeyMigrationReporting {
     Reported,
     Unreported,
 }
@@ -32,7 +32,7 @@ pub(crate) enum KeyReporting {
 pub(crate) async fn of_kubos(
     rpcs: &[KuboRpc],
     pinset: Option<&mut PinList>,
-    keys: KeyReporting,
+    keys: KeyMigrationReporting,
     output: &Output,
 ) -> Result<(), CommandError> {
     let roots = pinset.map(PinsetRoots::of).transpose()?;
@@ -48,7 +48,7 @@ pub(crate) async fn of_kubos(
 async fn of_kubo(
     rpc: &KuboRpc,
     roots: Option<&PinsetRoots>,
-    keys: KeyReporting,
+    keys: KeyMigrationReporting,
     output: &Output,
 ) -> Result<(), String> {
     let source = &rpc.address;
@@ -95,7 +95,7 @@ pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
 
 /// Warns of what isn't migrated from the repository that contains a block directory. Returns whether the repository may
 /// have blocks elsewhere.
-pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Output) -> bool {
+pub(crate) fn of_repository(repository: &Path, keys: KeyMigrationReporting, output: &Output) -> bool {
     of_restrictions(repository, output);
     let source = escaped(repository.display()).to_string();
     let mut has_filestore = false;
@@ -124,8 +124,8 @@ pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Outp
     has_filestore
 }
 
-fn warn_of_keys(source: &str, names: &[String], keys: KeyReporting, output: &Output) {
-    if keys == KeyReporting::Unreported && !names.is_empty() {
+fn warn_of_keys(source: &str, names: &[String], keys: KeyMigrationReporting, output: &Output) {
+    if keys == KeyMigrationReporting::Unreported && !names.is_empty() {
         let names = escaped(names.join(", "));
         output.warn(format_args!("{source} has the keys {names}; {LEFT_BEHIND}"));
     }

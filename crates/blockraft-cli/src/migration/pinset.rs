@@ -20,9 +20,9 @@ use blockraft_input::escape::escaped;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
-use crate::migration::json_objects::{JsonObjects, OBJECT_BYTES_MAX};
+use crate::migration::json_objects::{JsonObjectReader, OBJECT_BYTES_MAX};
 use crate::migration::pin_list::PinList;
 use crate::output::{Output, OutputFormat};
 
@@ -43,7 +43,7 @@ pub(crate) async fn read(path: &Path) -> Result<PinList, CommandError> {
 
 fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
     let failed = |error: io::Error| CommandError::failed(attempt, &error);
-    let mut objects = JsonObjects::new(source).map_err(failed)?;
+    let mut objects = JsonObjectReader::new(source).map_err(failed)?;
     let mut pins = PinList::new()?;
     let mut has_pin = false;
     let mut count = 0;
@@ -76,7 +76,7 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
     if !has_pin {
         let cause = first_flaw.unwrap_or_else(|| "it contains no JSON object with a CID".to_owned());
         let message = format!("{attempt}: no pins could be read: {cause}");
-        let failure = CommandError::new(Exit::Failed, message);
+        let failure = CommandError::new(CliExitCode::Failed, message);
         return Err(failure.hint("--pinset takes the output of `ipfs-cluster-service state export`, uncompressed"));
     }
     if let Some(line) = banner_end {

@@ -30,14 +30,14 @@ pub(crate) struct KuboSources {
 /// The search for the blocks of one pin.
 #[derive(Debug)]
 pub(crate) struct BlockSearch {
-    on_silence: OnSilence,
+    on_silence: UnresponsiveKuboPolicy,
     /// The sources that didn't return the block when they were last asked for this pin.
     lacking: Mutex<BTreeSet<usize>>,
 }
 
 /// What to do about a block that only an unresponsive Kubo may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OnSilence {
+pub(crate) enum UnresponsiveKuboPolicy {
     Postpone,
     Wait,
 }
@@ -55,7 +55,7 @@ pub(crate) enum FetchFailure {
 struct KuboSource {
     rpc: KuboRpc,
     block_max: usize,
-    state: Mutex<SourceState>,
+    state: Mutex<KuboSourceState>,
     changes: watch::Sender<()>,
     /// How long the last block took.
     pace: Mutex<Duration>,
@@ -64,14 +64,14 @@ struct KuboSource {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum SourceState {
+enum KuboSourceState {
     Responding,
     Silent,
     Gone(String),
 }
 
 impl BlockSearch {
-    pub(crate) const fn new(on_silence: OnSilence) -> Self {
+    pub(crate) const fn new(on_silence: UnresponsiveKuboPolicy) -> Self {
         Self { on_silence, lacking: Mutex::new(BTreeSet::new()) }
     }
 }
@@ -82,7 +82,7 @@ impl KuboSources {
         let source = |rpc: &KuboRpc| KuboSource {
             rpc: rpc.clone(),
             block_max,
-            state: SourceState::Responding.into(),
+            state: KuboSourceState::Responding.into(),
             changes: changes.clone(),
             pace: SILENCE.into(),
             requests: Arc::new(()),
@@ -113,7 +113,7 @@ impl KuboSources {
                 None => silent.push(source.ask(cid)),
             }
         }
-        if !silent.is_empty() && search.on_silence == OnSilence::Postpone {
+        if !silent.is_empty() && search.on_silence == UnresponsiveKuboPolicy::Postpone {
             return Err(FetchFailure::Postponed);
         }
         while let Some(response) = silent.next().await {
@@ -122,7 +122,7 @@ impl KuboSources {
                 Err(reason) => reasons.push(reason),
             }
         }
-        let are_gone = self.all.iter().all(|source| matches!(source.state(), SourceState::Gone(_)));
+        let are_gone = self.all.iter().all(|source| matches!(source.state(), KuboSourceState::Gone(_)));
         Err(if are_gone { FetchFailure::AllGone(reasons.join("; ")) } else { FetchFailure::Refused(reasons) })
     }
 
@@ -138,13 +138,13 @@ impl KuboSources {
 }
 
 impl KuboSource {
-    fn state(&self) -> SourceState {
+    fn state(&self) -> KuboSourceState {
         self.state.lock().clone()
     }
 
     /// `None` if the source is unresponsive.
     async fn ask_briefly(self: &Arc<Self>, cid: &Cid) -> Option<Result<Block, String>> {
-        if self.state() == SourceState::Silent {
+        if self.state() == KuboSourceState::Silent {
             return None;
         }
         tokio::select! {
@@ -152,8 +152,8 @@ impl KuboSource {
             response = self.ask(cid) => return Some(response),
             () = self.rpc.silence(SILENCE) => {}
         }
-        if self.state() == SourceState::Responding {
-            *self.state.lock() = SourceState::Silent;
+        if self.state() == KuboSourceState::Responding {
+            *self.state.lock() = KuboSourceState::Silent;
             // Keep one request running, to detect when the source responds again.
             let source = Arc::clone(self);
             let cid = cid.clone();
@@ -163,7 +163,7 @@ impl KuboSource {
     }
 
     async fn ask(&self, cid: &Cid) -> Result<Block, String> {
-        if let SourceState::Gone(reason) = self.state() {
+        if let KuboSourceState::Gone(reason) = self.state() {
             return Err(reason);
         }
         let heard = self.rpc.heard();
@@ -190,9 +190,9 @@ impl KuboSource {
         // A wrong port, wrong credentials or a tunnel to a stopped Kubo would fail every block in the same way.
         let outage = if block.is_err() && needs_check { self.rpc.outage().await } else { None };
         let (state, block) = match (outage.map(|error| self.rpc.blame(&error)), block) {
-            (Some(reason), _) => (SourceState::Gone(reason.clone()), Err(reason)),
-            (None, Err(reason)) if is_gone => (SourceState::Gone(reason.clone()), Err(reason)),
-            (None, block) => (SourceState::Responding, block),
+            (Some(reason), _) => (KuboSourceState::Gone(reason.clone()), Err(reason)),
+            (None, Err(reason)) if is_gone => (KuboSourceState::Gone(reason.clone()), Err(reason)),
+            (None, block) => (KuboSourceState::Responding, block),
         };
         if core::mem::replace(&mut *self.state.lock(), state.clone()) != state {
             self.changes.send_replace(());

@@ -2,12 +2,12 @@ use std::ffi::OsString;
 use std::fs;
 
 use super::target;
-use crate::cli::Invocation;
+use crate::cli::ParsedCommandLine;
 
 /// The parsed command or the error, as text.
 fn parsed(command: &str, last: &str) -> Result<String, String> {
     let line: Vec<_> = ["blockraft"].into_iter().chain(command.split(' ')).chain([last]).map(OsString::from).collect();
-    Invocation::parse(&line).map(|asked| format!("{asked:?}")).map_err(|error| error.to_string())
+    ParsedCommandLine::parse(&line).map(|asked| format!("{asked:?}")).map_err(|error| error.to_string())
 }
 
 #[test]

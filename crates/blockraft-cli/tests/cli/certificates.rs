@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use blockraft_client::ClientConfig;
 use blockraft_server::certificates::CaDirectory;
 use blockraft_server::data_dir::NodeFile;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_transport_quic::{Authority, Subject};
 use serde_json::{Value, json};
 
@@ -85,7 +85,7 @@ fn a_node_that_may_renews_its_certificate_by_itself() {
     let authority = CaDirectory::open(&cluster).unwrap();
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&data).unwrap();
     let subject = Subject::Node { cluster, node: id, incarnation };
-    let credentials = authority.authority().issue_for(&subject, Validity::starting_now(100)).unwrap();
+    let credentials = authority.authority().issue_for(&subject, CertificateValidity::starting_now(100)).unwrap();
     fs::write(data.join("node.pem"), &credentials.certificate_pem).unwrap();
     fs::write(data.join("node.key"), &credentials.key_pem).unwrap();
     fs::write(data.join("blockraft.toml"), "renew_from = \"..\"\n").unwrap();
@@ -159,14 +159,14 @@ fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
     assert!(node.terminate().success());
     let dir = node.dir().join("blockraft-data");
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
-    let authority = Authority::generate_for(cluster, Validity::starting_now(80)).unwrap();
+    let authority = Authority::generate_for(cluster, CertificateValidity::starting_now(80)).unwrap();
     fs::write(dir.join("ca.pem"), authority.certificate_pem()).unwrap();
     fs::write(dir.join("ca.key"), authority.key_pem()).unwrap();
     for (subject, holder, name) in [
         (Subject::Node { cluster, node: id, incarnation }, "node-1", "node"),
         (Subject::Client { cluster, name: "admin".parse().unwrap() }, "client", "client"),
     ] {
-        let credentials = authority.issue_for(&subject, Validity::starting_now(80)).unwrap();
+        let credentials = authority.issue_for(&subject, CertificateValidity::starting_now(80)).unwrap();
         let write = |file: &str, text: &str| fs::write(dir.join(holder).join(file), text).unwrap();
         write("ca.pem", &credentials.authority_pem);
         write(&format!("{name}.key"), &credentials.key_pem);
@@ -204,7 +204,7 @@ fn a_node_tells_that_its_certificate_is_not_valid_yet() {
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
     let authority = CaDirectory::open(&dir).unwrap();
-    let validity = Validity { from: in_days(10), until: in_days(1_000) };
+    let validity = CertificateValidity { from: in_days(10), until: in_days(1_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
     fs::write(dir.join("node-1/node.pem"), &early.certificate_pem).unwrap();
     fs::write(dir.join("node-1/node.key"), &early.key_pem).unwrap();
@@ -224,7 +224,7 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
     let authority = CaDirectory::open(&cluster).unwrap();
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
     let ended = |subject: &Subject| {
-        authority.authority().issue_for(subject, Validity { from: ago(2_000), until: ago(200) }).unwrap()
+        authority.authority().issue_for(subject, CertificateValidity { from: ago(2_000), until: ago(200) }).unwrap()
     };
     for node in 1..=3 {
         let data = cluster.join(format!("node-{node}"));
@@ -267,7 +267,7 @@ fn a_node_that_may_replaces_a_certificate_from_the_future() {
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&dir.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
     let authority = CaDirectory::open(&dir).unwrap();
-    let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
+    let validity = CertificateValidity { from: in_days(2_200), until: in_days(4_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
     fs::write(dir.join("node-1/node.pem"), &early.certificate_pem).unwrap();
     fs::write(dir.join("node-1/node.key"), &early.key_pem).unwrap();
@@ -317,7 +317,8 @@ fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
     let dir = node.dir().join("blockraft-data");
     let cluster = NodeFile::read(&dir.join("node-1")).unwrap().cluster;
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
-    let authority = Authority::generate_for(cluster, Validity { from: ago(4_000), until: ago(350) }).unwrap();
+    let authority =
+        Authority::generate_for(cluster, CertificateValidity { from: ago(4_000), until: ago(350) }).unwrap();
     fs::write(dir.join("ca.pem"), authority.certificate_pem()).unwrap();
     fs::write(dir.join("ca.key"), authority.key_pem()).unwrap();
     for next in ["renew", "retire"] {

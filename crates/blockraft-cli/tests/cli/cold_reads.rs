@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::{Client, ClientConfig, Consistency};
-use blockraft_node::ColdPolicy;
+use blockraft_node::TieringPolicy;
 use blockraft_server::Server;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -37,7 +37,7 @@ async fn a_failure_of_the_bucket_reaches_every_reader_with_its_cause() {
     done(&["bucket", "attach", &bucket]);
     done(&["bucket", "checkpoint"]);
 
-    let mut policy = ColdPolicy::default();
+    let mut policy = TieringPolicy::default();
     policy.local_bytes = Some(1);
     server.node().set_cold_policy(policy);
     wait_until("the eviction", TEST_TIMEOUT, || {

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::ClientConfig;
 use blockraft_protocol::client::{
-    Operation, OperationResult, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
+    Operation, OperationResult, PutOutcome, PutStageLatencies, PutTimesRequest, Request, Response, UnverifiedBlock,
 };
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
@@ -28,7 +28,7 @@ async fn put(connection: &ClientConnection, block: UnverifiedBlock) -> (PutOutco
 async fn syncs(connection: &ClientConnection) -> u64 {
     let (head, tail) = PutTimesRequest.encode().unwrap().into_parts();
     let (head, tail) = connection.request(head, tail).await.unwrap();
-    let stages = PutTimes::decode_parts(head, tail).unwrap().stages;
+    let stages = PutStageLatencies::decode_parts(head, tail).unwrap().stages;
     stages.iter().filter(|stage| stage.stage.ends_with("_write")).map(|stage| stage.times.count()).sum()
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_client::{Client, ClientConfig, OnUnknownOutcome};
+use blockraft_client::{Client, ClientConfig, UnknownOutcomePolicy};
 
 use crate::harness::SingleNode;
 
@@ -16,7 +16,7 @@ async fn blocks_beside_the_log(settings: &str) -> u64 {
     node.start_again();
     let client = Client::connect(ClientConfig::load(&data.join("client")).unwrap()).await.unwrap();
     let blocks = (0..60).map(|number| Block::hash(HashCode::Sha2_256, vec![number; 1_000])).collect();
-    let outcomes = client.put_many(blocks, OnUnknownOutcome::default()).await;
+    let outcomes = client.put_many(blocks, UnknownOutcomePolicy::default()).await;
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
     let status = node.run(&["status", "--json"]).objects();
     status[0]["put_times"]["copies"]["count"].as_u64().unwrap()

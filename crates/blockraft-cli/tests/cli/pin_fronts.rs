@@ -10,7 +10,7 @@ use blockraft_catalog::MemoryTable;
 use blockraft_client::{Client, ClientConfig, DagError};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{
-    Consistency, Identity, Node, NodeConfig, Parts, PinError, PinExtent, PinOptions, PinOutcome, UnpinExtents,
+    Consistency, Identity, Node, NodeConfig, Parts, PinError, PinExtent, PinOptions, PinOutcome, UnpinExtentFilter,
     UnpinOptions,
 };
 use blockraft_transport::{Network, Peer};
@@ -84,9 +84,11 @@ impl Rules {
     fn unpin(self, removal: Removal) -> UnpinOptions {
         match (self, removal) {
             (Self::Native, Removal::Plain) => UnpinOptions::default(),
-            (Self::Native, Removal::DirectOnly) => UnpinOptions::new(UnpinExtents::Only(PinExtent::Direct)),
-            (Self::Kubo, Removal::Plain) => UnpinOptions::new(UnpinExtents::Both).exact_cid(),
-            (Self::Kubo, Removal::DirectOnly) => UnpinOptions::new(UnpinExtents::DirectUnlessRecursive).exact_cid(),
+            (Self::Native, Removal::DirectOnly) => UnpinOptions::new(UnpinExtentFilter::Only(PinExtent::Direct)),
+            (Self::Kubo, Removal::Plain) => UnpinOptions::new(UnpinExtentFilter::Both).exact_cid(),
+            (Self::Kubo, Removal::DirectOnly) => {
+                UnpinOptions::new(UnpinExtentFilter::DirectUnlessRecursive).exact_cid()
+            }
             (Self::Native | Self::Kubo, Removal::Named(name)) => self.unpin(Removal::Plain).named(name),
         }
     }

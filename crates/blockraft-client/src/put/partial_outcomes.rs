@@ -15,7 +15,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use crate::attempts::RetryState;
-use crate::pool::{AskError, DISK_FULL, MemberPool, RequestKind};
+use crate::pool::{ClusterRequestError, DISK_FULL, MemberPool, RequestKind};
 use crate::put::error::PutError;
 use crate::unavailable::MemberFailureKind;
 
@@ -61,7 +61,7 @@ impl<'a> PartialPutOutcomes<'a> {
                 Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
             }
             // The protocol uses the same refusal for a used request id and for an expired session.
-            Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
+            Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                 self.outcome(&put, &mut RetryState::new(STEP_TIME)).await.map(Ok)
             }
             Err(_) => None,

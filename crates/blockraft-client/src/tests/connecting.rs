@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::MemberAddress;
-use crate::dial::{Dialer, Liveness, MemberConnection};
+use crate::dial::{Dialer, MemberConnection, MemberLiveness};
 use crate::member_handle::MemberHandle;
 use crate::tests::scripted::{Cluster, Life, block, honest};
 use crate::unavailable::MemberFailureKind;
@@ -59,12 +59,12 @@ impl Dialer for Congested {
         Ok(Arc::new(*self))
     }
 
-    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> MemberLiveness {
         if member.address.as_str().parse::<SocketAddr>().is_ok() {
-            return Liveness::Alive;
+            return MemberLiveness::Alive;
         }
         sleep(timeout).await;
-        Liveness::Silent
+        MemberLiveness::Silent
     }
 
     async fn until_gone(&self, _: &MemberAddress) {
@@ -118,8 +118,8 @@ impl Dialer for EmptyVolumeAt {
         })
     }
 
-    async fn probe(&self, _: &MemberAddress, _: Duration) -> Liveness {
-        Liveness::Gone
+    async fn probe(&self, _: &MemberAddress, _: Duration) -> MemberLiveness {
+        MemberLiveness::Gone
     }
 
     async fn until_gone(&self, _: &MemberAddress) {}

@@ -6,7 +6,7 @@ use blockraft_types::{ClusterId, NodeId};
 use tempfile::TempDir;
 
 use crate::config::{ClientConfig, MemberAddress};
-use crate::credentials_dir::{LoadError, SaveError};
+use crate::credentials_dir::{LoadCredentialsError, SaveCredentialsError};
 
 fn saved() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -58,10 +58,10 @@ fn members_are_brought_up_to_date_in_place_and_nothing_else_is() {
 #[test]
 fn a_directory_is_never_written_over() {
     let dir = saved();
-    assert!(matches!(config().save(dir.path()), Err(SaveError::Io { .. })));
+    assert!(matches!(config().save(dir.path()), Err(SaveCredentialsError::Io { .. })));
 }
 
-fn refused(change: impl FnOnce(&Path)) -> (String, LoadError) {
+fn refused(change: impl FnOnce(&Path)) -> (String, LoadCredentialsError) {
     let dir = saved();
     change(dir.path());
     let error = ClientConfig::load(dir.path()).unwrap_err();
@@ -72,24 +72,24 @@ fn refused(change: impl FnOnce(&Path)) -> (String, LoadError) {
 fn each_problem_is_named_with_its_file() {
     let toml = |text: &'static str| move |dir: &Path| fs::write(dir.join("client.toml"), text).unwrap();
     let (text, error) = refused(|dir| fs::remove_file(dir.join("client.toml")).unwrap());
-    assert!(matches!(error, LoadError::NotACredentialsDirectory { .. }), "{text}");
+    assert!(matches!(error, LoadCredentialsError::NotACredentialsDirectory { .. }), "{text}");
     let (text, error) = refused(|dir| fs::remove_file(dir.join("ca.pem")).unwrap());
-    assert!(matches!(error, LoadError::Io { .. }) && text.contains("ca.pem"), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Io { .. }) && text.contains("ca.pem"), "{text}");
     let (text, error) = refused(|dir| {
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o644);
         fs::set_permissions(dir.join("client.key"), open).unwrap();
     });
-    assert!(matches!(error, LoadError::Key(_)), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Key(_)), "{text}");
     let (text, error) = refused(toml("format = 2\nsomething = \"new\"\n"));
-    assert!(matches!(error, LoadError::Format { found: 2, .. }), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Format { found: 2, .. }), "{text}");
     let (text, error) = refused(toml("format = 1\ncluster = \"07\"\n"));
-    assert!(matches!(error, LoadError::Cluster { .. }), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Cluster { .. }), "{text}");
     let (text, error) = refused(toml("what is this"));
-    assert!(matches!(error, LoadError::Toml { .. }) && text.contains("client.toml"), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Toml { .. }) && text.contains("client.toml"), "{text}");
     let (text, error) = refused(toml("format = 1\ncluster = \"07070707070707070707070707070707\"\n"));
-    assert!(matches!(error, LoadError::Members { .. }), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Members { .. }), "{text}");
     let member =
         "format = 1\ncluster = \"07070707070707070707070707070707\"\n[[member]]\nnode = 1\naddress = \"nowhere\"\n";
     let (text, error) = refused(toml(member));
-    assert!(matches!(error, LoadError::Address { node: NodeId(1), .. }), "{text}");
+    assert!(matches!(error, LoadCredentialsError::Address { node: NodeId(1), .. }), "{text}");
 }

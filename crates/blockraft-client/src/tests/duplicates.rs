@@ -10,7 +10,7 @@ use blockraft_protocol::client::{
 use tokio::time::Instant;
 
 use crate::config::ClientOptions;
-use crate::put::OnUnknownOutcome;
+use crate::put::UnknownOutcomePolicy;
 use crate::tests::scripted::{Cluster, Life, Reply, refused, success_reply};
 
 /// A node that has some blocks. Responses to deletes are lost.
@@ -56,7 +56,7 @@ fn bytes(nodes: &Cluster) -> usize {
 async fn put(nodes: &Cluster, client: &crate::Client, numbers: impl IntoIterator<Item = u8>) -> (usize, usize) {
     let before = bytes(nodes);
     let blocks = blocks(numbers);
-    let outcomes = client.put_many(blocks, OnUnknownOutcome::Resolve).await;
+    let outcomes = client.put_many(blocks, UnknownOutcomePolicy::Resolve).await;
     let present = outcomes.into_iter().filter(|outcome| *outcome.as_ref().unwrap() == PutOutcome::AlreadyPresent);
     (present.count(), bytes(nodes) - before)
 }

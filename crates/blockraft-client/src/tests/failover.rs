@@ -5,7 +5,7 @@ use blockraft_protocol::client::{Consistency, GiveUpReason, Refusal, RetryElsewh
 use blockraft_types::NodeId;
 use tokio::time::{Instant, advance};
 
-use crate::put::{OnUnknownOutcome, PutError};
+use crate::put::{PutError, UnknownOutcomePolicy};
 use crate::tests::scripted::{Cluster, Life, Reply, at, block, honest, refused, scripts, success_reply};
 
 const FAILOVER_MAX: Duration = Duration::from_millis(300);
@@ -125,7 +125,7 @@ async fn a_long_transfer_goes_on_when_another_request_gives_up_the_connection() 
         while nodes.requests(1).is_empty() {
             tokio::task::yield_now().await;
         }
-        client.put_with(block("hello"), OnUnknownOutcome::Surface).await
+        client.put_with(block("hello"), UnknownOutcomePolicy::Surface).await
     };
     let (long, other) = tokio::join!(client.put(Block::hash(HashCode::Sha2_256, vec![7; 2 << 20])), other);
     assert!(long.is_ok() && other.is_err(), "{long:?}, {other:?}");
@@ -157,7 +157,7 @@ async fn a_put_outside_of_the_session_that_dies_with_its_node_is_unknown_and_not
         let nodes = Cluster::new(scripts([Box::new(move |_| Reply::Dies(life)), Box::new(honest(1, &[]))]));
         let client = nodes.client();
         let begun = Instant::now();
-        let put = client.put_with(block("hello"), OnUnknownOutcome::Surface).await;
+        let put = client.put_with(block("hello"), UnknownOutcomePolicy::Surface).await;
         assert!(matches!(put, Err(PutError::Unknown { node: NodeId(1) })), "{put:?}");
         assert!(begun.elapsed() < within, "{life:?} took {:?}", begun.elapsed());
         assert!(nodes.requests(2).is_empty(), "an unknown put was tried again");

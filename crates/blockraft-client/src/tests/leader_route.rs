@@ -14,8 +14,8 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, advance};
 
 use crate::client::Client;
-use crate::config::{ClientOptions, UnlistedMembers};
-use crate::put::OnUnknownOutcome;
+use crate::config::{ClientOptions, UnlistedMemberPolicy};
+use crate::put::UnknownOutcomePolicy;
 use crate::tests::scripted::{Cluster, Life, Reply, at, honest, status, success_reply};
 
 /// Three nodes. Node 2 leads at first, and the client begins with node 1.
@@ -31,7 +31,7 @@ struct Setting {
 
 impl Setting {
     /// `reply` gets the count of node 2's writes, and may replace that node's response.
-    async fn new(others: UnlistedMembers, reply: fn(usize) -> Option<Reply>) -> Self {
+    async fn new(others: UnlistedMemberPolicy, reply: fn(usize) -> Option<Reply>) -> Self {
         let leader = Arc::new(AtomicU64::new(2));
         let is_cut_off = Arc::new(AtomicBool::new(false));
         let script = |node: u64| {
@@ -105,7 +105,7 @@ const fn is_write(request: &Request) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
-    let mut setting = Setting::new(UnlistedMembers::Learn, |_| None).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, |_| None).await;
     assert_eq!(setting.puts(16).await, 1);
     assert_eq!(setting.puts(16).await, 2);
     assert_eq!(setting.read().await, 1);
@@ -116,12 +116,12 @@ async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
     let block = setting.block(8);
     setting.client.delete(*block.multihash()).await.unwrap();
     assert_eq!(setting.answerer().await, 2);
-    setting.client.put_with(block, OnUnknownOutcome::Surface).await.unwrap();
+    setting.client.put_with(block, UnknownOutcomePolicy::Surface).await.unwrap();
     assert_eq!(setting.answerer().await, 1);
 
     assert_eq!(setting.puts(32).await, 2);
     let long_batch = (0..17).map(|_| setting.block(4_096)).collect();
-    assert!(setting.client.put_many(long_batch, OnUnknownOutcome::Resolve).await.iter().all(Result::is_ok));
+    assert!(setting.client.put_many(long_batch, UnknownOutcomePolicy::Resolve).await.iter().all(Result::is_ok));
     assert_eq!(setting.answerer().await, 1);
 }
 
@@ -129,7 +129,7 @@ async fn many_small_writes_go_to_the_leader_and_all_other_requests_stay() {
 async fn a_busy_client_keeps_blocks_of_more_than_4_kib_at_its_member() {
     // The leader holds the long puts for a second, so that they are under way together.
     let late_refusal = |writes| (16 < writes).then(|| Reply::After(Duration::from_secs(1), Response::Refused(FULL)));
-    let mut setting = Setting::new(UnlistedMembers::Learn, late_refusal).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, late_refusal).await;
     setting.client = setting.nodes.client_of(&[1, 2, 3], ClientOptions::default());
     setting.client.route_small_writes_to_leader(true);
     advance(Duration::from_secs(3)).await;
@@ -146,7 +146,7 @@ const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull }
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reads_between_its_writes_stays_with_its_member() {
-    let mut setting = Setting::new(UnlistedMembers::Learn, |_| None).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, |_| None).await;
     for _ in 0..20 {
         setting.puts(10).await;
         setting.read().await;
@@ -156,10 +156,10 @@ async fn a_client_that_reads_between_its_writes_stays_with_its_member() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_with_a_preference_or_without_learning_stays_with_its_member() {
-    let mut preferring = Setting::new(UnlistedMembers::Learn, |_| None).await;
+    let mut preferring = Setting::new(UnlistedMemberPolicy::Learn, |_| None).await;
     preferring.client = preferring.nodes.client_of(&[1, 2, 3], ClientOptions::default());
     advance(Duration::from_secs(3)).await;
-    let not_learning = Setting::new(UnlistedMembers::Never, |_| None).await;
+    let not_learning = Setting::new(UnlistedMemberPolicy::Never, |_| None).await;
     not_learning.client.status_all().await;
     for mut setting in [preferring, not_learning] {
         setting.puts(50).await;
@@ -170,7 +170,7 @@ async fn a_client_with_a_preference_or_without_learning_stays_with_its_member() 
 #[tokio::test(start_paused = true)]
 async fn no_write_waits_for_a_leader_that_the_client_cannot_reach() {
     for life in [Life::Stopped, Life::Killed] {
-        let mut setting = Setting::new(UnlistedMembers::Learn, |_| None).await;
+        let mut setting = Setting::new(UnlistedMemberPolicy::Learn, |_| None).await;
         setting.nodes.becomes(2, life);
         let begun = Instant::now();
         setting.puts(50).await;
@@ -183,7 +183,7 @@ async fn a_write_that_fails_at_the_leader_is_repeated_and_closes_the_route_for_a
     let failures: [fn(usize) -> Option<Reply>; 2] =
         [|writes| (writes == 1).then_some(Reply::Lost), |writes| (writes == 1).then_some(Reply::Busy)];
     for failure in failures {
-        let mut setting = Setting::new(UnlistedMembers::Learn, failure).await;
+        let mut setting = Setting::new(UnlistedMemberPolicy::Learn, failure).await;
         assert_eq!(setting.puts(50).await, 1);
         let repeated = setting.writes_at(1);
         let failed = setting.writes_at(2);
@@ -202,7 +202,7 @@ fn slow(writes: usize) -> Option<Reply> {
 
 #[tokio::test(start_paused = true)]
 async fn a_write_waits_for_a_slow_leader_but_not_for_a_replaced_one() {
-    let mut setting = Setting::new(UnlistedMembers::Learn, slow).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, slow).await;
     assert_eq!(setting.puts(30).await, 2);
     setting.leader.store(3, Ordering::Relaxed);
     let begun = Instant::now();
@@ -216,7 +216,7 @@ async fn a_write_waits_for_a_slow_leader_but_not_for_a_replaced_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_whose_member_has_died_hears_of_a_new_leader_from_another() {
-    let mut setting = Setting::new(UnlistedMembers::Learn, slow).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, slow).await;
     assert_eq!(setting.puts(30).await, 2);
     setting.nodes.becomes(1, Life::Stopped);
     setting.leader.store(3, Ordering::Relaxed);
@@ -227,7 +227,7 @@ async fn a_client_whose_member_has_died_hears_of_a_new_leader_from_another() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_whose_member_is_cut_off_with_the_leader_hears_of_the_new_leader() {
-    let mut setting = Setting::new(UnlistedMembers::Learn, slow).await;
+    let mut setting = Setting::new(UnlistedMemberPolicy::Learn, slow).await;
     assert_eq!(setting.puts(30).await, 2);
     setting.is_cut_off.store(true, Ordering::Relaxed);
     setting.leader.store(3, Ordering::Relaxed);

@@ -8,7 +8,7 @@ use tokio::task::yield_now;
 use tokio::time::advance;
 
 use crate::client::Client;
-use crate::config::{ClientOptions, UnlistedMembers};
+use crate::config::{ClientOptions, UnlistedMemberPolicy};
 use crate::put::PutError;
 use crate::tests::scripted::{Cluster, Life, Reply, block, honest, scripts, status, success_reply};
 
@@ -26,7 +26,7 @@ fn known(client: &Client) -> Vec<u64> {
 }
 
 /// A client that knows node 1 alone, and was used a while ago and now.
-async fn used(nodes: &Cluster, others: UnlistedMembers) -> Client {
+async fn used(nodes: &Cluster, others: UnlistedMemberPolicy) -> Client {
     let client = nodes.client_of(&[1], ClientOptions { others, ..ClientOptions::default() });
     for text in ["hello", "world"] {
         client.put(block(text)).await.unwrap();
@@ -43,7 +43,7 @@ async fn used(nodes: &Cluster, others: UnlistedMembers) -> Client {
 #[tokio::test(start_paused = true)]
 async fn a_client_goes_on_with_members_that_it_was_told_of() {
     let nodes = Cluster::new([naming(7, &[1, 2, 3]), naming(7, &[1, 2, 3]), naming(7, &[1, 2, 3])]);
-    let client = used(&nodes, UnlistedMembers::Learn).await;
+    let client = used(&nodes, UnlistedMemberPolicy::Learn).await;
     assert_eq!(known(&client), [1, 2, 3]);
     nodes.becomes(1, Life::Killed);
     advance(Duration::from_secs(1)).await;
@@ -65,7 +65,7 @@ async fn a_change_whose_response_was_lost_is_none_that_was_there_before() {
 #[tokio::test(start_paused = true)]
 async fn a_client_that_is_to_ask_nobody_else_asks_nobody_else() {
     let nodes = Cluster::new([naming(7, &[1, 2]), naming(7, &[1, 2])]);
-    let client = used(&nodes, UnlistedMembers::Never).await;
+    let client = used(&nodes, UnlistedMemberPolicy::Never).await;
     assert_eq!(known(&client), [1]);
     nodes.becomes(1, Life::Killed);
     advance(Duration::from_secs(1)).await;

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::config::ClientOptions;
 use crate::delete::{DeleteError, DeleteOutcome};
-use crate::put::{OnUnknownOutcome, PutError};
+use crate::put::{PutError, UnknownOutcomePolicy};
 use crate::tests::scripted::{Cluster, Reply, block, honest, refused, scripts, success_reply};
 
 #[tokio::test(start_paused = true)]
@@ -25,7 +25,7 @@ async fn a_lost_or_unknown_or_senseless_response_to_a_put_outside_of_the_session
     for reply in doubtful {
         let nodes = Cluster::new(scripts([Box::new(move |_| reply()), Box::new(honest(1, &[]))]));
         let client = nodes.client();
-        let put = client.put_with(block("hello"), OnUnknownOutcome::Surface).await;
+        let put = client.put_with(block("hello"), UnknownOutcomePolicy::Surface).await;
         assert!(matches!(put, Err(PutError::Unknown { node: NodeId(1) })), "{:?}: {put:?}", reply());
         assert!(nodes.requests(2).is_empty(), "{:?} was tried again", reply());
     }
@@ -43,13 +43,13 @@ async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_gets_a_r
     };
     let leaderless = |_: &Request| refused(Refusal::RetryLater { reason: RetryLaterReason::NoLeader });
     let nodes = Cluster::new(scripts([Box::new(once_lost), Box::new(leaderless)]));
-    let put = nodes.client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
+    let put = nodes.client().put_with(block("hello"), UnknownOutcomePolicy::Resolve).await;
     assert!(matches!(put, Err(PutError::Unknown { node: NodeId(1) })), "{put:?}");
 
     let nodes = Cluster::new(scripts([Box::new(|_| Reply::Lost), Box::new(honest(1, &[]))]));
-    let put = nodes.client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
+    let put = nodes.client().put_with(block("hello"), UnknownOutcomePolicy::Resolve).await;
     assert_eq!(put.unwrap(), PutOutcome::Created);
-    let never = Cluster::new([leaderless]).client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
+    let never = Cluster::new([leaderless]).client().put_with(block("hello"), UnknownOutcomePolicy::Resolve).await;
     assert!(matches!(never, Err(PutError::Unavailable(_))), "{never:?}");
 }
 
@@ -200,7 +200,7 @@ fn strict(request: &Request) -> Reply {
 async fn a_block_over_the_limit_leaves_its_neighbours_alone() {
     let nodes = Cluster::new([strict]);
     let blocks = ["a", "long", "", "c", "lang"].map(block).to_vec();
-    let outcomes = nodes.client().put_many(blocks.clone(), OnUnknownOutcome::Surface).await;
+    let outcomes = nodes.client().put_many(blocks.clone(), UnknownOutcomePolicy::Surface).await;
     assert_eq!(outcomes.len(), blocks.len());
     for (block, outcome) in blocks.iter().zip(outcomes) {
         match outcome {

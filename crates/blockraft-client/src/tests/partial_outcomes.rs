@@ -8,7 +8,7 @@ use blockraft_protocol::client::{GiveUpReason, Operation, PutOutcome, Refusal, R
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use crate::put::{OnUnknownOutcome, PutError};
+use crate::put::{PutError, UnknownOutcomePolicy};
 use crate::tests::scripted::{Cluster, Reply, honest};
 
 const FULL: Refusal = Refusal::RetryLater { reason: RetryLaterReason::DiskFull };
@@ -43,7 +43,7 @@ async fn each_block_of_a_batch_that_was_put_in_part_gets_its_outcome() {
             }
             _ => honest(1, &[])(request),
         }]);
-        let outcomes = nodes.client().put_many(vec![block(0), block(1)], OnUnknownOutcome::Resolve).await;
+        let outcomes = nodes.client().put_many(vec![block(0), block(1)], UnknownOutcomePolicy::Resolve).await;
         match &outcomes[..] {
             [Ok(PutOutcome::Created), Err(PutError::Unavailable(reason))] if is_request_id_free => {
                 assert!(reason.to_string().contains("a disk is full"), "{reason}");
@@ -66,7 +66,8 @@ async fn a_put_without_a_response_is_ruled_out_if_other_puts_meet_a_full_disk() 
         _ => honest(1, &[])(request),
     }]);
     let client = nodes.client();
-    for outcomes in join_all([0, 1].map(|number| client.put_many(vec![block(number)], OnUnknownOutcome::Resolve))).await
+    for outcomes in
+        join_all([0, 1].map(|number| client.put_many(vec![block(number)], UnknownOutcomePolicy::Resolve))).await
     {
         assert!(matches!(outcomes[..], [Err(PutError::Unavailable(_))]), "{outcomes:?}");
     }
@@ -84,7 +85,7 @@ async fn a_taken_request_id_is_asked_for_the_outcome_of_its_put() {
         }
         _ => honest(1, &[])(request),
     }]);
-    let outcomes = nodes.client().put_many((0..200).map(block).collect(), OnUnknownOutcome::Resolve).await;
+    let outcomes = nodes.client().put_many((0..200).map(block).collect(), UnknownOutcomePolicy::Resolve).await;
     assert!(outcomes.iter().all(|outcome| matches!(outcome, Ok(PutOutcome::Created))), "{outcomes:?}");
 }
 

@@ -10,7 +10,7 @@ use blockraft_protocol::client::{
 };
 use tokio::time::Instant;
 
-use crate::access::ClientAccess;
+use crate::access::ClientWithConsistency;
 use crate::pins::DagError;
 use crate::tests::scripted::{Cluster, Delivery, PACED, Reply, at};
 
@@ -93,7 +93,8 @@ async fn announced_blocks_come_early_only_from_a_node_with_cold_reads() {
             Reply::After(Duration::from_secs(2), Response::Success { position: at(1), result })
         }]);
         nodes.delivery = delivery;
-        let access = ClientAccess { client: nodes.client(), consistency: Consistency::Confirmed }.reading_ahead();
+        let access =
+            ClientWithConsistency { client: nodes.client(), consistency: Consistency::Confirmed }.reading_ahead();
         let begun = Instant::now();
         let _held = access.read_ahead(&names[1..2]);
         for block in &blocks[..2] {

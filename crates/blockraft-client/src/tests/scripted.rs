@@ -23,8 +23,8 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
-use crate::config::{ClientOptions, MemberAddress, UnlistedMembers};
-use crate::dial::{Dialer, Liveness, MemberConnection};
+use crate::config::{ClientOptions, MemberAddress, UnlistedMemberPolicy};
+use crate::dial::{Dialer, MemberConnection, MemberLiveness};
 use crate::unavailable::MemberFailureKind;
 
 /// Whether a node lives.
@@ -143,7 +143,7 @@ impl Cluster {
 
     /// A client without background requests, so that the nodes receive only the requests of the test.
     pub(super) fn client_with(&self, options: ClientOptions) -> Client {
-        let options = ClientOptions { others: UnlistedMembers::Never, ..options };
+        let options = ClientOptions { others: UnlistedMemberPolicy::Never, ..options };
         let nodes: Vec<_> = self.nodes.lock().unwrap().keys().map(|node| node.0).collect();
         self.client_of(&nodes, options)
     }
@@ -202,14 +202,14 @@ impl Dialer for Cluster {
         }
     }
 
-    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> Liveness {
+    async fn probe(&self, member: &MemberAddress, timeout: Duration) -> MemberLiveness {
         match self.life(member.node) {
-            Life::Up | Life::RefusesHandshakes => Liveness::Alive,
+            Life::Up | Life::RefusesHandshakes => MemberLiveness::Alive,
             Life::Distant(trip) if trip <= timeout => {
                 sleep(trip).await;
-                Liveness::Alive
+                MemberLiveness::Alive
             }
-            Life::Killed => Liveness::Gone,
+            Life::Killed => MemberLiveness::Gone,
             Life::Stopped
             | Life::Distant(_)
             | Life::Drowned
@@ -217,7 +217,7 @@ impl Dialer for Cluster {
             | Life::SlowName(_)
             | Life::FailsAfter(_) => {
                 sleep(timeout).await;
-                Liveness::Silent
+                MemberLiveness::Silent
             }
         }
     }

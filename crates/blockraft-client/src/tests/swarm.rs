@@ -12,7 +12,7 @@ use blockraft_protocol::client::{PinOptions, Request};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
-use crate::key_set::{KeySet, RecordTimes};
+use crate::key_set::{IpnsRecordOptions, KeySet};
 use crate::swarm::SwarmError;
 use crate::tests::scripted::{self, Cluster, Life, honest, success_reply};
 
@@ -240,7 +240,7 @@ async fn different_keys_under_one_name_stay_until_a_member_is_chosen() {
 async fn publishing_goes_to_a_holder_and_own_and_published_keys_stay() {
     let (nodes, held) = key_holders(&[(1, "self", 1), (3, "published", 9)]);
     let set = keys(&nodes).await;
-    assert_eq!(set.publish("published", "www", RecordTimes::default()).await.unwrap().id, "k9");
+    assert_eq!(set.publish("published", "www", IpnsRecordOptions::default()).await.unwrap().id, "k9");
     assert_eq!((set.list().names(), set.get("self").unwrap().lacking.len()), (vec!["published"], 0));
     for tried in [set.copy("self").await, set.remove("self").await, set.remove("published").await] {
         assert!(matches!(tried, Err(SwarmError::Invalid { .. })));

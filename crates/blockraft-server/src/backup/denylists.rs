@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{anyhow, ensure};
-use blockraft_catalog::settings_records::{KeyRecord, PART_BYTES, SETTINGS, StoredChunk, cid_of};
+use blockraft_catalog::settings_records::{PART_BYTES, SETTINGS, SettingChunkId, SettingHeadRecord, cid_of};
 use blockraft_catalog::{
     BatchBuilder, BatchLimits, ClusterVersion, DagCommand, Label, ReferenceChange, ReferenceTarget, RequestCommand,
 };
@@ -32,7 +32,7 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
 pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
     for (key, list) in lists {
         apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::NEWEST)])?;
-        let run = StoredChunk { generation: catalog.state().position.index.0, bytes: list.len() };
+        let run = SettingChunkId { generation: catalog.state().position.index.0, bytes: list.len() };
         for (page, bytes) in list.as_bytes().chunks(PARTS_PER_ENTRY * PART_BYTES).enumerate() {
             let mut parts = Vec::new();
             for (number, part) in bytes.chunks(PART_BYTES).enumerate() {
@@ -44,7 +44,8 @@ pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, St
         }
         let name = Label::new(format!("{SETTINGS}{key}"))?;
         let expected = catalog.reader().reference(&name)?.value.map(|head| head.target);
-        let target = Some(ReferenceTarget(cid_of(&KeyRecord { claimed: run.generation, value: Some(vec![run]) })));
+        let target =
+            Some(ReferenceTarget(cid_of(&SettingHeadRecord { claimed: run.generation, value: Some(vec![run]) })));
         apply(catalog, [RequestCommand::ChangeReference(ReferenceChange { name, expected, target })])?;
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Records in the cluster that its last backup left out keys. The record is a reference that holds their number, and
 //! exists only if keys were left out.
 
-use blockraft_catalog::{ReferenceTarget, Reserved};
+use blockraft_catalog::{ReferenceTarget, ReservedReferenceKind};
 use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 
 use crate::backup::repository::BackupManifest;
@@ -33,7 +33,7 @@ pub(super) fn target(count: usize) -> Option<ReferenceTarget> {
     ReferenceTarget::of_record(&(count as u64)).ok().filter(|_| count > 0)
 }
 
-const NAME: &str = Reserved::BackupLacksKeys.prefix();
+const NAME: &str = ReservedReferenceKind::BackupLacksKeys.prefix();
 
 #[cfg(test)]
 mod tests {

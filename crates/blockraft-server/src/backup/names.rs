@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use blockraft_catalog::{Catalog, ReferenceChange, ReferenceTarget, Reserved, Table};
+use blockraft_catalog::{Catalog, ReferenceChange, ReferenceTarget, ReservedReferenceKind, Table};
 use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
 use blockraft_transport_quic::pki::files::write_secret;
@@ -62,7 +62,7 @@ pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut after = None;
     loop {
-        let page = catalog.reader().references(Reserved::IpnsName.prefix(), after.as_ref(), PAGE)?.value;
+        let page = catalog.reader().references(ReservedReferenceKind::IpnsName.prefix(), after.as_ref(), PAGE)?.value;
         let mut changes = Vec::new();
         for (name, reference) in page.references {
             if let Some(target) = raised(&reference.target, Duration::from_secs(backup_time), now) {

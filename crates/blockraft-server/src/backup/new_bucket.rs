@@ -7,16 +7,19 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::tiering::{
-    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ColdChange, ColdCommand, CommandPosition, Epoch,
+    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ClusterHistoryEpoch, CommandPosition, TieringChange,
+    TieringCommand,
 };
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
 use blockraft_node::BucketOpener;
-use blockraft_node_core::tiering::{BucketPrefix, ColdError, PackUploader, TakeoverWait, TieringHost, inherit};
+use blockraft_node_core::tiering::{
+    BucketPrefix, BucketTakeoverWait, PackUploader, TieringError, TieringHost, inherit,
+};
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use futures::FutureExt;
 
-use crate::backup::offline_host::{OfflineHost, RestoredCatalog};
+use crate::backup::offline_host::{OfflineTieringHost, RestoredCatalog};
 use crate::backup::packer::RestorePacker;
 use crate::backup::repository::{BackupManifest, MissingBlocks, OnMissingBlocks, OutageRetry, Repository};
 use crate::backup::unfinished::UnfinishedRestore;
@@ -50,18 +53,18 @@ impl BucketTakeover {
         Ok(prefix.undo_takeover(self.hearing(), accepts_loss).await?)
     }
 
-    fn hearing(&self) -> TakeoverWait {
-        TakeoverWait { time: self.wait, sleep: |time| tokio::time::sleep(time).boxed() }
+    fn hearing(&self) -> BucketTakeoverWait {
+        BucketTakeoverWait { time: self.wait, sleep: |time| tokio::time::sleep(time).boxed() }
     }
 }
 
 /// An opened bucket.
-pub(super) struct NewBucket {
+pub(super) struct RestoreTargetBucket {
     store: Arc<dyn ObjectStore>,
     address: Label,
 }
 
-impl NewBucket {
+impl RestoreTargetBucket {
     /// Opens the store, and writes nothing.
     pub(super) async fn open(
         opener: &dyn BucketOpener,
@@ -87,7 +90,7 @@ impl NewBucket {
         on_missing: OnMissingBlocks,
     ) -> Result<(MissingBlocks, String), anyhow::Error> {
         let unfinished = UnfinishedRestore::open(dir, cluster, &self.store, |name| self.address_of(name)).await?;
-        let host = Arc::new(OfflineHost::new(catalog, unfinished.prefix.clone(), Some(unfinished.journal()?)));
+        let host = Arc::new(OfflineTieringHost::new(catalog, unfinished.prefix.clone(), Some(unfinished.journal()?)));
         let tier = self.attach(&host, unfinished.id).await.context("attaching the bucket")?;
         let address = self.address_of(&BucketPrefix::name(cluster, tier.id));
         let filling = async {
@@ -108,17 +111,17 @@ impl NewBucket {
         (repository, backup): (&Repository, &BackupManifest),
         on_missing: OnMissingBlocks,
     ) -> Result<(MissingBlocks, String), anyhow::Error> {
-        let epoch = Epoch(rand::random());
+        let epoch = ClusterHistoryEpoch(rand::random());
         let holder = Label::new(format!("{cluster}-{:08x}", epoch.0))?;
         let prefix = BucketPrefix::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
-        let offline = Arc::new(OfflineHost::new(catalog, prefix.clone(), None));
+        let offline = Arc::new(OfflineTieringHost::new(catalog, prefix.clone(), None));
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
         offline.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into())?;
         let host: &dyn TieringHost = &*offline;
         let address = self.address_of(&takeover.folder);
         let taken = prefix.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(
-            !matches!(taken, Err(ColdError::Outdated)),
+            !matches!(taken, Err(TieringError::Outdated)),
             "{address} lacks {}: if its cluster has just replaced that checkpoint, stop the cluster and repeat the restore",
             backup.id
         );
@@ -141,19 +144,19 @@ impl NewBucket {
     }
 
     /// Attaches the bucket in the same way as a running cluster does, except for the [`backfill`].
-    async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<BucketTier, anyhow::Error> {
+    async fn attach(&self, offline: &OfflineTieringHost, id: u64) -> Result<BucketTier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn TieringHost = offline;
-        host.commit(ColdCommand { tier: id, change: ColdChange::Propose(self.address.clone()) }).await?;
+        host.commit(TieringCommand { tier: id, change: TieringChange::Propose(self.address.clone()) }).await?;
         let tier = host.rows().tier()?.value.context("the catalog didn't record the new bucket")?;
-        host.change(&tier, ColdChange::Attach(tier.since)).await?;
+        host.change(&tier, TieringChange::Attach(tier.since)).await?;
         Ok(tier)
     }
 }
 
 /// Packs the blocks that have no location in the bucket yet.
 async fn pack_queue(
-    host: Arc<OfflineHost>,
+    host: Arc<OfflineTieringHost>,
     tier: BucketTier,
     (repository, backup): (&Repository, &BackupManifest),
     on_missing: OnMissingBlocks,
@@ -162,7 +165,7 @@ async fn pack_queue(
     if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
         return Ok(MissingBlocks::default());
     }
-    let packer = RestorePacker::new(Arc::<OfflineHost>::clone(&host), tier.clone());
+    let packer = RestorePacker::new(Arc::<OfflineTieringHost>::clone(&host), tier.clone());
     let packing = async {
         let missing = repository.restore_blocks(backup, &packer, on_missing).await?;
         packer.finish().await?;
@@ -180,7 +183,7 @@ async fn pack_queue(
 async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let rows = host.rows();
     if rows.tier()?.value.is_some_and(|tier| tier.packed.blocks == rows.state().blocks) {
-        host.change(tier, ColdChange::Enqueue(Names::new(Vec::new())?, BackfillProgress::Done)).await?;
+        host.change(tier, TieringChange::Enqueue(Names::new(Vec::new())?, BackfillProgress::Done)).await?;
         return Ok(());
     }
     let mut after = None;
@@ -193,7 +196,7 @@ async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyho
         )?;
         host.change(
             tier,
-            ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)),
+            TieringChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)),
         )
         .await?;
         after = page.next;
@@ -225,12 +228,12 @@ async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<
         let nonce = host.random();
         let length = u32::try_from(written.bytes)?;
         let time = host.now().as_secs();
-        let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen: tier.since, time }).await?;
-        host.change(tier, ColdChange::MarkDamaged(id)).await?;
+        let id = host.change(tier, TieringChange::Reserve { nonce, length, written, seen: tier.since, time }).await?;
+        host.change(tier, TieringChange::MarkDamaged(id)).await?;
         for offsets in BlockOffsets::lists(&offsets) {
-            host.change(tier, ColdChange::Locate(id, offsets)).await?;
+            host.change(tier, TieringChange::Locate(id, offsets)).await?;
         }
-        host.change(tier, ColdChange::Seal(id)).await?;
+        host.change(tier, TieringChange::Seal(id)).await?;
     }
 }
 

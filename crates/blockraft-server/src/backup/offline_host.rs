@@ -8,18 +8,18 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::tiering::{BucketTier, ColdChange, ColdCommand, CommandPosition};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, TieringChange, TieringCommand};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Request, Table,
 };
-use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringCatalog, TieringHost, pack_key};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
+use blockraft_node_core::tiering::{BucketPrefix, TieringCatalog, TieringError, TieringHost, TieringPolicy, pack_key};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, Position};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
 pub(super) type RestoredCatalog = Catalog<Arc<dyn Table>>;
 
-pub(super) struct OfflineHost {
+pub(super) struct OfflineTieringHost {
     catalog: Mutex<RestoredCatalog>,
     rows: TieringCatalog,
     prefix: BucketPrefix,
@@ -27,7 +27,7 @@ pub(super) struct OfflineHost {
     journal: Option<File>,
 }
 
-impl OfflineHost {
+impl OfflineTieringHost {
     pub(super) fn new(catalog: RestoredCatalog, prefix: BucketPrefix, journal: Option<File>) -> Self {
         Self { rows: catalog.reader(), catalog: Mutex::new(catalog), prefix, journal }
     }
@@ -40,20 +40,20 @@ impl OfflineHost {
         let state = catalog.state();
         let position = Position { index: state.position.index.next(), ..state.position };
         let length = u32::try_from(body.len())?;
-        let head = EntryHead::chained(state.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
+        let head = EntryMetadata::chained(state.chain, position, EntryKind::Command, length, BodyDigest::of(&body));
         let applied = catalog.apply(&[Entry { head, body }], |_| None)?;
         Ok(applied.into_iter().flat_map(|applied| applied.outcomes).next())
     }
 }
 
 #[async_trait]
-impl TieringHost for OfflineHost {
+impl TieringHost for OfflineTieringHost {
     fn rows(&self) -> &TieringCatalog {
         &self.rows
     }
 
-    fn policy(&self) -> ColdPolicy {
-        ColdPolicy::default()
+    fn policy(&self) -> TieringPolicy {
+        TieringPolicy::default()
     }
 
     fn now(&self) -> Duration {
@@ -69,21 +69,21 @@ impl TieringHost for OfflineHost {
         drop(spawn_blocking(work).await);
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
-        if let (ColdChange::Seal(id), Some(mut journal)) = (&command.change, self.journal.as_ref())
+    async fn commit(&self, command: TieringCommand) -> Result<Option<CommandPosition>, TieringError> {
+        if let (TieringChange::Seal(id), Some(mut journal)) = (&command.change, self.journal.as_ref())
             && let Some(pack) = self.rows.pack(*id)?.value
         {
             let noted = journal.write_all(format!("{}\n", pack_key(&pack)).as_bytes());
-            noted.map_err(|error| ColdError::Local(format!("recording a stored pack: {error}")))?;
+            noted.map_err(|error| TieringError::Local(format!("recording a stored pack: {error}")))?;
         }
         match self.apply(DagCommand::Cold(command).into()) {
             Ok(Some(AnyOutcome::Dag(DagOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
             Ok(_) => Ok(None),
-            Err(error) => Err(ColdError::Local(format!("writing the catalog: {error:#}"))),
+            Err(error) => Err(TieringError::Local(format!("writing the catalog: {error:#}"))),
         }
     }
 
-    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
+    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, TieringError> {
         Ok(self.prefix.clone())
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_catalog::tiering::{BlockTotals, BucketTier};
-use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node_core::tiering::{ColdError, PackUploader, TieringHost};
+use blockraft_files::{BlockAccess, BlockAccessError};
+use blockraft_node_core::tiering::{PackUploader, TieringError, TieringHost};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -22,7 +22,7 @@ pub(super) struct RestorePacker {
 struct PackerState {
     blocks: Vec<Block>,
     amount: BlockTotals,
-    uploads: JoinSet<Result<(), ColdError>>,
+    uploads: JoinSet<Result<(), TieringError>>,
 }
 
 impl RestorePacker {
@@ -31,7 +31,7 @@ impl RestorePacker {
     }
 
     /// Uploads the last pack, and waits for all uploads.
-    pub(super) async fn finish(&self) -> Result<(), AccessError> {
+    pub(super) async fn finish(&self) -> Result<(), BlockAccessError> {
         let mut state = self.state.lock().await;
         self.close_pack(&mut state).await?;
         state.await_uploads(0).await
@@ -42,7 +42,7 @@ impl RestorePacker {
         self.state.into_inner().uploads.shutdown().await;
     }
 
-    async fn close_pack(&self, state: &mut PackerState) -> Result<(), AccessError> {
+    async fn close_pack(&self, state: &mut PackerState) -> Result<(), BlockAccessError> {
         state.await_uploads(UPLOADS_MAX - 1).await?;
         let host = Arc::clone(&self.host);
         let tier = self.tier.clone();
@@ -54,13 +54,13 @@ impl RestorePacker {
 }
 
 impl PackerState {
-    async fn await_uploads(&mut self, left: usize) -> Result<(), AccessError> {
+    async fn await_uploads(&mut self, left: usize) -> Result<(), BlockAccessError> {
         while left < self.uploads.len()
             && let Some(ended) = self.uploads.join_next().await
         {
             ended
-                .map_err(|error| AccessError::new(ATTEMPT, error))?
-                .map_err(|error| AccessError::new(ATTEMPT, error))?;
+                .map_err(|error| BlockAccessError::new(ATTEMPT, error))?
+                .map_err(|error| BlockAccessError::new(ATTEMPT, error))?;
         }
         Ok(())
     }
@@ -68,7 +68,7 @@ impl PackerState {
 
 #[async_trait]
 impl BlockAccess for RestorePacker {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let mut state = self.state.lock().await;
         let outcomes = vec![PutOutcome::Created; blocks.len()];
         for block in blocks {
@@ -83,13 +83,17 @@ impl BlockAccess for RestorePacker {
         Ok(outcomes)
     }
 
-    async fn get_blocks(&self, _: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        Err(AccessError::new("reading from a restore", std::io::Error::from(std::io::ErrorKind::Unsupported)))
+    async fn get_blocks(&self, _: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
+        Err(BlockAccessError::new("reading from a restore", std::io::Error::from(std::io::ErrorKind::Unsupported)))
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let has = |name| self.host.rows().located(name).map(|at| at.is_some());
-        names.iter().map(has).collect::<Result<_, _>>().map_err(|error| AccessError::new("reading the catalog", error))
+        names
+            .iter()
+            .map(has)
+            .collect::<Result<_, _>>()
+            .map_err(|error| BlockAccessError::new("reading the catalog", error))
     }
 }
 

@@ -84,14 +84,14 @@ pub use bootstrap_id::BOOTSTRAP_ID_REFERENCE;
 pub use create::CreatedBackup;
 pub use error::{BackupError, ErrorSource};
 pub use histories::HistoryForks;
-pub use intact::{IntactSearchOptions, NewestIntactState};
+pub use intact::{IntactBackupSearchOptions, NewestIntactState};
 pub(crate) use lineage::ANCESTOR_REFERENCES;
 pub use opened::{Listing, Repository};
 pub use outage_retry::OutageRetry;
 pub use prune::PruneReport;
 pub use restore::{MissingBlocks, OnMissingBlocks};
 pub use retention::RetentionPolicy;
-pub use source::{BackupSource, SourcePage};
+pub use source::{BackupSource, BackupSourcePage};
 pub use verify::{VerifyDepth, VerifyReport};
 
 #[cfg(test)]

@@ -14,34 +14,36 @@ use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, ReferenceTarget, Reserved, Table};
+use blockraft_catalog::{
+    CatalogState, Label, ReferenceChange, ReferenceRestorePolicy, ReferenceTarget, ReservedReferenceKind, Table,
+};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
-use blockraft_log::{Anchor, Batch, LogStore};
+use blockraft_log::{Anchor, LogStore, LogWriteBatch};
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::BucketOpener;
 use blockraft_platform::sync_parent;
 use blockraft_transport::PeerAddress;
-use blockraft_types::{ChainDigest, GroupId, HardState, PersistNumber, PersistTicket};
+use blockraft_types::{ChainDigest, GroupId, HardState, PersistBatchNumber, PersistTicket};
 use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
 use crate::backup::denylists;
-use crate::backup::new_bucket::{BucketTakeover, NewBucket};
+use crate::backup::new_bucket::{BucketTakeover, RestoreTargetBucket};
 use crate::backup::offline_host::RestoredCatalog;
 use crate::backup::repository::{
     ANCESTOR_REFERENCES, BOOTSTRAP_ID_REFERENCE, BackupManifest, MissingBlocks, OnMissingBlocks, Repository,
 };
 use crate::backup::{left_out_keys, names, unfinished};
-use crate::bucket::opener::DefaultOpener;
+use crate::bucket::opener::DefaultBucketOpener;
 use crate::data_dir::{DataDirError, NodeFile, SWARM_DIR, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
 use crate::durable_file;
-use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::expiry_pause;
 use crate::file_access::{check_owner, is_directory, is_present};
 use crate::init::{form_with, single_node_data_dir};
 use crate::location::{SINGLE_NODE_ADDRESS, free_port};
-use crate::open_files::OpenFiles;
+use crate::open_files::OpenFileLimits;
 
 /// The options of [`restore`].
 #[derive(Clone, Debug, Default)]
@@ -110,14 +112,14 @@ pub(crate) async fn restore_through(
     options: &RestoreOptions,
     wrap: &WrapTable,
 ) -> Result<RestoreOutcome, ServerError> {
-    let default_opener = DefaultOpener::new(&single_node_data_dir(directory));
+    let default_opener = DefaultBucketOpener::new(&single_node_data_dir(directory));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
         denylists::check(&options.denylists).or_kind(ErrorKind::Configuration)?;
         check_options(backup, options).or_kind(ErrorKind::Configuration)?;
         let bucket = match &options.bucket {
             Some(address) => {
-                let opened = NewBucket::open(opener, address, repository.outage_retry()).await;
+                let opened = RestoreTargetBucket::open(opener, address, repository.outage_retry()).await;
                 Some(opened.context("opening the new cluster's bucket").or_kind(ErrorKind::Configuration)?)
             }
             None => None,
@@ -145,7 +147,7 @@ async fn write_node(
     (repository, backup): (&Repository, &BackupManifest),
     directory: &Path,
     options: &RestoreOptions,
-    bucket: Option<NewBucket>,
+    bucket: Option<RestoreTargetBucket>,
     wrap: &WrapTable,
 ) -> Result<RestoreOutcome, anyhow::Error> {
     let dir = single_node_data_dir(directory);
@@ -185,7 +187,7 @@ async fn write_blocks(
 ) -> Result<MissingBlocks, anyhow::Error> {
     // The node's own settings decide about the reserve of the disk.
     let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
-    let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFiles::claim().store());
+    let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFileLimits::claim().store());
     let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
     let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), on_missing).await;
     let closed = blocks.close().await;
@@ -277,9 +279,11 @@ async fn write_catalog(
     let mut has_tokens = false;
     while let Some(page) = pages.try_next().await? {
         importer.put(&page)?;
-        has_tokens |= page.references()?.iter().any(|(name, _)| name.starts_with(Reserved::Token.prefix()));
+        has_tokens |=
+            page.references()?.iter().any(|(name, _)| name.starts_with(ReservedReferenceKind::Token.prefix()));
     }
-    let left_out: Vec<&str> = OnRestore::KeptWithTokens.prefixes().filter(|_| !options.with_tokens).collect();
+    let left_out: Vec<&str> =
+        ReferenceRestorePolicy::KeptWithTokens.prefixes().filter(|_| !options.with_tokens).collect();
     let state = importer.seal(genesis, &left_out)?;
     catalog.install(state.position, state.chain)?;
     expiry_pause::after_restore(&mut catalog).context("pausing pin expiry")?;
@@ -299,7 +303,7 @@ async fn write_catalog(
 /// Sets the marker that requires tokens on loopback, even if the restore leaves the tokens out. Backups of release
 /// 0.7.0 lack this marker.
 fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
-    let name = Label::new(Reserved::TokensRequired.prefix())?;
+    let name = Label::new(ReservedReferenceKind::TokensRequired.prefix())?;
     if catalog.reader().reference(&name)?.value.is_some() {
         return Ok(());
     }
@@ -308,7 +312,7 @@ fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
 
 /// A cluster updates this record only after a backup's dump, so the dumped record describes the backup before.
 fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
-    let name = Label::new(Reserved::BackupLacksKeys.prefix())?;
+    let name = Label::new(ReservedReferenceKind::BackupLacksKeys.prefix())?;
     let expected = catalog.reader().reference(&name)?.value.map(|reference| reference.target);
     let target = left_out_keys::target(backup.missing_keys.len());
     if expected == target {
@@ -343,7 +347,10 @@ fn write_log(path: &Path, CatalogState { position, chain, .. }: CatalogState) ->
     let mut log = RocksLog::open(path)?;
     log.create_group(GROUP, Anchor { position, chain })?;
     let hard_state = Some(HardState { term: position.term, voted_for: None });
-    log.persist(vec![Batch { hard_state, ..Batch::new(PersistTicket::new(GROUP, PersistNumber(1))) }])?;
+    log.persist(vec![LogWriteBatch {
+        hard_state,
+        ..LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(1)))
+    }])?;
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use blockraft_catalog::{Owner, PinMode, PinRoot};
 use blockraft_client::{Client, ClusterTime, DagError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
 use blockraft_files::dag::car::CarOptions;
 use blockraft_files::{
-    BlockRecord, ExportError, ImportError, PinningImport, WriteProgress, Written, export, export_large, import,
+    ExportError, ExportedCidSet, ImportError, PinningImport, WriteProgress, Written, export, export_large, import,
 };
 use blockraft_node::PIN_REQUEST_NOTE;
 use blockraft_node::swarm::SHARED_PREFIX;
@@ -179,7 +179,7 @@ impl<'a> RootRestore<'a> {
     pub async fn run(
         &self,
         client: &Client,
-        record: Option<&mut dyn BlockRecord>,
+        record: Option<&mut dyn ExportedCidSet>,
         watch: &(dyn Fn(WriteProgress) + Send + Sync),
     ) -> Result<Written, RootRestoreError> {
         self.run_reporting(client, record, watch, &mut |_, _| ()).await
@@ -192,7 +192,7 @@ impl<'a> RootRestore<'a> {
     pub async fn run_reporting(
         &self,
         client: &Client,
-        record: Option<&mut dyn BlockRecord>,
+        record: Option<&mut dyn ExportedCidSet>,
         watch: &(dyn Fn(WriteProgress) + Send + Sync),
         report: &mut (dyn FnMut(&RestoredPin, PinOutcome) + Send),
     ) -> Result<Written, RootRestoreError> {

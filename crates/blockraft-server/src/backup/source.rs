@@ -14,11 +14,11 @@ use tokio::task::spawn_blocking;
 
 use crate::backup::left_out_keys;
 use crate::backup::repository::source::SwarmKey;
-use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupManifest, BackupSource, ErrorSource, SourcePage};
+use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupManifest, BackupSource, BackupSourcePage, ErrorSource};
 
 /// A cluster as the [`BackupSource`] of backups.
 #[derive(Debug)]
-pub struct ClusterSource {
+pub struct ClusterBackupSource {
     client: Client,
     cluster: ClusterId,
     dump: u64,
@@ -26,7 +26,7 @@ pub struct ClusterSource {
     node: Option<NodeId>,
 }
 
-impl ClusterSource {
+impl ClusterBackupSource {
     /// Reads `cluster` through its client `admin`.
     #[must_use]
     pub fn new(client: Client, cluster: ClusterId) -> Self {
@@ -103,7 +103,7 @@ impl ClusterSource {
 }
 
 #[async_trait]
-impl BackupSource for ClusterSource {
+impl BackupSource for ClusterBackupSource {
     fn cluster(&self) -> ClusterId {
         self.cluster
     }
@@ -120,7 +120,7 @@ impl BackupSource for ClusterSource {
         )
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
+    async fn page(&mut self, number: u64) -> Result<BackupSourcePage, ErrorSource> {
         if number == 0 {
             self.node = None;
             let dump = std::mem::replace(&mut self.dump, rand::random());
@@ -129,10 +129,10 @@ impl BackupSource for ClusterSource {
         }
         let (node, response) = self.client.dump(&DumpOperation::Page { dump: self.dump, number }).await?;
         Ok(match response {
-            _ if *self.node.get_or_insert(node) != node => SourcePage::Lost,
-            DumpResult::Page(page) if page.is_empty() => SourcePage::End,
-            DumpResult::Page(page) => SourcePage::Next(page),
-            _ => SourcePage::Lost,
+            _ if *self.node.get_or_insert(node) != node => BackupSourcePage::Lost,
+            DumpResult::Page(page) if page.is_empty() => BackupSourcePage::End,
+            DumpResult::Page(page) => BackupSourcePage::Next(page),
+            _ => BackupSourcePage::Lost,
         })
     }
 

@@ -9,12 +9,12 @@ use std::error::Error;
 
 use blockraft_client::{ChangeMembersError, ChangeMembersOutcome, Client, ClientConfig, ConnectError};
 use blockraft_transport::PeerAddress;
-use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
+use blockraft_types::{Incarnation, MembershipChange, MembershipChangeRefusal, NodeId};
 use futures::future::join_all;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use crate::bootstrap::inquiry::{InquiryResponse, RunningMember, ask};
+use crate::bootstrap::inquiry::{BootstrapInquiryResponse, RunningMember, ask};
 
 /// A member after [`admit`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub struct AdmittedMember {
 /// Why a member wasn't admitted. Repeating the call is safe.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum AdmitError {
+pub enum AdmitMemberError {
     /// No member of this cluster responds at the address.
     #[error("querying the new member")]
     NoNewcomer(#[source] Box<dyn Error + Send + Sync>),
@@ -53,7 +53,7 @@ pub enum AdmitError {
     Change(#[from] ChangeMembersError),
     /// The leader refused a change.
     #[error("the leader refused: {0}")]
-    Refused(ChangeRefusal),
+    Refused(MembershipChangeRefusal),
     /// The change wasn't committed in time.
     #[error("the change wasn't committed in time; a majority of the voters must be running")]
     TimedOut,
@@ -65,13 +65,13 @@ pub enum AdmitError {
 /// is a voter, and then copies the IPNS keys to it.
 ///
 /// # Errors
-/// See [`AdmitError`].
-pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitError> {
+/// See [`AdmitMemberError`].
+pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitMemberError> {
     let response = ask(address, &config.credentials, config.cluster).await;
-    let (incarnation, address) = match response.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
+    let (incarnation, address) = match response.map_err(|error| AdmitMemberError::NoNewcomer(error.into()))? {
         // Use the address as the member itself writes it, because the configuration has that form.
-        InquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
-        InquiryResponse::Running(running) => (running.incarnation, None),
+        BootstrapInquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
+        BootstrapInquiryResponse::Running(running) => (running.incarnation, None),
     };
     if let Some(address) = &address {
         check_holder(config, address, incarnation).await?;
@@ -92,7 +92,7 @@ async fn change_members(
     config: &ClientConfig,
     incarnation: Incarnation,
     address: Option<String>,
-) -> Result<AdmittedMember, AdmitError> {
+) -> Result<AdmittedMember, AdmitMemberError> {
     let deadline = Instant::now() + config.options.request_time_max;
     let mut replaced = BTreeSet::new();
     let mut admitted = None;
@@ -107,7 +107,7 @@ async fn change_members(
                 return Ok(AdmittedMember { node: member.node, replaced, is_voter: true, key_warnings: Vec::new() });
             }
         } else if admitted.is_none() {
-            let address = address.as_ref().ok_or(AdmitError::NotEmpty)?;
+            let address = address.as_ref().ok_or(AdmitMemberError::NotEmpty)?;
             let remove: BTreeSet<NodeId> = running.at(address).map(|member| member.node).collect();
             if !remove.is_empty() {
                 // The former holder's volume may have been mounted again meanwhile.
@@ -123,9 +123,9 @@ async fn change_members(
             match client.change_members(change).await? {
                 // Another member took the id.
                 ChangeMembersOutcome::Refused {
-                    refusal: ChangeRefusal::IdUsed { .. } | ChangeRefusal::OtherIncarnation { .. },
+                    refusal: MembershipChangeRefusal::IdUsed { .. } | MembershipChangeRefusal::OtherIncarnation { .. },
                 } => {}
-                ChangeMembersOutcome::Refused { refusal } => return Err(AdmitError::Refused(refusal)),
+                ChangeMembersOutcome::Refused { refusal } => return Err(AdmitMemberError::Refused(refusal)),
                 ChangeMembersOutcome::NotYet { .. }
                 | ChangeMembersOutcome::AlreadySo
                 | ChangeMembersOutcome::Changed => {}
@@ -135,15 +135,15 @@ async fn change_members(
     }
     admitted
         .map(|node| AdmittedMember { node, replaced, is_voter: false, key_warnings: Vec::new() })
-        .ok_or(AdmitError::TimedOut)
+        .ok_or(AdmitMemberError::TimedOut)
 }
 
 /// Checks that the volume with `incarnation` responds at `address`, so that no former holder of the address runs there.
-async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitError> {
-    let elsewhere = || AdmitError::NotAtItsAddress(address.to_owned());
+async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitMemberError> {
+    let elsewhere = || AdmitMemberError::NotAtItsAddress(address.to_owned());
     match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {
-        Ok(InquiryResponse::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
-        Ok(InquiryResponse::Running(running)) if running.incarnation == incarnation => Ok(()),
+        Ok(BootstrapInquiryResponse::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
+        Ok(BootstrapInquiryResponse::Running(running)) if running.incarnation == incarnation => Ok(()),
         _ => Err(elsewhere()),
     }
 }
@@ -155,7 +155,7 @@ async fn newest(client: &Client, config: &ClientConfig) -> Option<RunningMember>
     let members = client.members();
     let responses =
         join_all(members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster))).await;
-    let running = responses.iter().flatten().filter_map(InquiryResponse::running);
+    let running = responses.iter().flatten().filter_map(BootstrapInquiryResponse::running);
     running.filter(|running| running.is_committed).max_by_key(|running| running.index).cloned()
 }
 

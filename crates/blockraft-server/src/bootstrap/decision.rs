@@ -7,12 +7,12 @@ use blockraft_types::{Incarnation, NodeId};
 
 use crate::address::listening_for;
 use crate::address_file::MemberAddresses;
-use crate::bootstrap::inquiry::{InquiryResponse, RunningMember};
+use crate::bootstrap::inquiry::{BootstrapInquiryResponse, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
 
 /// The responses of the other members in one round, by name, or the reason for a missing response.
-pub(crate) type InquiryRound = BTreeMap<String, Result<InquiryResponse, String>>;
+pub(crate) type InquiryRound = BTreeMap<String, Result<BootstrapInquiryResponse, String>>;
 
 /// The next step of an empty member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,17 +114,17 @@ impl<'a> BootstrapDecider<'a> {
     fn incarnation_of(&self, name: &str, round: &InquiryRound) -> Result<Incarnation, String> {
         match round.get(name) {
             _ if name == self.plan.name => self.veto.clone().map_or(Ok(self.incarnation), Err),
-            Some(Ok(InquiryResponse::Empty(empty))) if empty.name != name => {
+            Some(Ok(BootstrapInquiryResponse::Empty(empty))) if empty.name != name => {
                 Err(format!("{} responds at that address", empty.name))
             }
-            Some(Ok(InquiryResponse::Empty(empty))) if empty.listed != self.plan.listed() => {
+            Some(Ok(BootstrapInquiryResponse::Empty(empty))) if empty.listed != self.plan.listed() => {
                 let listed: Vec<String> =
                     empty.listed.iter().map(|(name, address)| format!("{name}={address}")).collect();
                 Err(format!("has another list of members ({})", listed.join(",")))
             }
-            Some(Ok(InquiryResponse::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
+            Some(Ok(BootstrapInquiryResponse::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
             Some(Err(problem)) => Err(problem.clone()),
-            Some(Ok(InquiryResponse::Running(_))) | None => Err("is not known to be empty".to_owned()),
+            Some(Ok(BootstrapInquiryResponse::Running(_))) | None => Err("is not known to be empty".to_owned()),
         }
     }
 }

@@ -23,14 +23,14 @@ use crate::data_dir::{DataDir, MemberEntry, hex};
 /// A member's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum InquiryResponse {
-    Empty(EmptyMember),
+pub(crate) enum BootstrapInquiryResponse {
+    Empty(UninitializedMember),
     Running(RunningMember),
 }
 
 /// A member without a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct EmptyMember {
+pub(crate) struct UninitializedMember {
     pub(crate) name: String,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
@@ -86,7 +86,7 @@ impl RunningMember {
     }
 }
 
-impl InquiryResponse {
+impl BootstrapInquiryResponse {
     pub(crate) fn encode(&self) -> Option<Bytes> {
         toml::to_string(self).ok().map(Bytes::from)
     }
@@ -104,7 +104,7 @@ pub(crate) async fn ask(
     address: &PeerAddress,
     credentials: &Credentials,
     cluster: ClusterId,
-) -> Result<InquiryResponse, anyhow::Error> {
+) -> Result<BootstrapInquiryResponse, anyhow::Error> {
     // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
     let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
         ConnectError::Handshake { .. } => {
@@ -154,7 +154,7 @@ pub(crate) fn responder(
             members: membership.members().map(known).collect(),
             listed: listed.clone(),
         };
-        InquiryResponse::Running(running).encode()
+        BootstrapInquiryResponse::Running(running).encode()
     }
 }
 

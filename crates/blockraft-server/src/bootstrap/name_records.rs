@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use blockraft_catalog::{ReferenceTarget, Reserved};
+use blockraft_catalog::{ReferenceTarget, ReservedReferenceKind};
 use blockraft_client::Client;
 use blockraft_node::{Consistency, Node};
 use blockraft_protocol::health::NodeNames;
@@ -93,7 +93,7 @@ fn decode(listing: &ReferenceListing) -> NodeNames {
     listing.iter().filter_map(named).collect()
 }
 
-const PREFIX: &str = Reserved::MemberName.prefix();
+const PREFIX: &str = ReservedReferenceKind::MemberName.prefix();
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);

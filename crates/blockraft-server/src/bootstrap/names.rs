@@ -14,16 +14,16 @@ use blockraft_types::{Membership, NodeId};
 use futures::future::join_all;
 
 use crate::address_file::{self, MemberAddresses};
-use crate::bootstrap::inquiry::{InquiryResponse, ask};
+use crate::bootstrap::inquiry::{BootstrapInquiryResponse, ask};
 use crate::bootstrap::volume::MemberVolume;
 use crate::data_dir::NodeFile;
 
 /// The names in the members' lists, in lower case. If the lists differ, one name can match several members.
 #[derive(Clone, Debug, Default)]
-pub struct MemberNames(BTreeMap<String, NameMatches>);
+pub struct MemberNames(BTreeMap<String, MemberNameMatches>);
 
 #[derive(Clone, Debug, Default)]
-struct NameMatches {
+struct MemberNameMatches {
     nodes: BTreeSet<NodeId>,
     addresses: BTreeSet<String>,
 }
@@ -33,7 +33,7 @@ impl MemberNames {
     pub async fn ask(config: &ClientConfig) -> Self {
         let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
         let responses = join_all(asking).await;
-        let running = || responses.iter().flatten().filter_map(InquiryResponse::running);
+        let running = || responses.iter().flatten().filter_map(BootstrapInquiryResponse::running);
         let mut names = Self::default();
         let Some(newest) = running().max_by_key(|running| running.index) else { return names };
         for running in running() {

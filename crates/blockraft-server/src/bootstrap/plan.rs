@@ -23,7 +23,7 @@ pub struct ClusterPlan {
 /// Why a list of members can't be used.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum PlanError {
+pub enum ClusterPlanError {
     /// An entry has no valid address.
     #[error("invalid member {0:?}")]
     Address(String, #[source] AddressError),
@@ -54,8 +54,8 @@ impl ClusterPlan {
     /// `NAME=`, a member is named like its host up to the first dot. The case of letters doesn't matter.
     ///
     /// # Errors
-    /// See [`PlanError`].
-    pub fn new(name: &str, members: &str, secret: ClusterSecret) -> Result<Self, PlanError> {
+    /// See [`ClusterPlanError`].
+    pub fn new(name: &str, members: &str, secret: ClusterSecret) -> Result<Self, ClusterPlanError> {
         let text = members.to_lowercase().split('=').map(str::trim).collect::<Vec<_>>().join("=");
         let mut members = BTreeMap::new();
         for entry in text
@@ -64,16 +64,16 @@ impl ClusterPlan {
         {
             let (name, address) = parse_entry(entry)?;
             if members.values().any(|other| *other == address) {
-                return Err(PlanError::Repeated(address.to_string()));
+                return Err(ClusterPlanError::Repeated(address.to_string()));
             }
             if members.insert(name.clone(), address).is_some() {
-                return Err(PlanError::Repeated(name));
+                return Err(ClusterPlanError::Repeated(name));
             }
         }
         let name = name.trim().trim_matches('"').to_lowercase();
         match members.get(&name).cloned() {
             Some(address) => Ok(Self { name, address, members, secret, host_state: None }),
-            None => Err(PlanError::NotListed { name, listed: members.into_keys().collect() }),
+            None => Err(ClusterPlanError::NotListed { name, listed: members.into_keys().collect() }),
         }
     }
 
@@ -91,13 +91,14 @@ impl ClusterPlan {
     }
 }
 
-fn parse_entry(entry: &str) -> Result<(String, PeerAddress), PlanError> {
+fn parse_entry(entry: &str) -> Result<(String, PeerAddress), ClusterPlanError> {
     let (name, text) = entry.split_once('=').map_or((None, entry), |(name, text)| (Some(name), text));
-    let address = address::parse(text).map_err(|source| PlanError::Address(entry.to_owned(), source))?;
+    let address = address::parse(text).map_err(|source| ClusterPlanError::Address(entry.to_owned(), source))?;
     if !is_dialable(&address) {
-        return Err(PlanError::NotDialable(entry.to_owned()));
+        return Err(ClusterPlanError::NotDialable(entry.to_owned()));
     }
     let host = text.split(['.', ':']).next().filter(|_| ip_of(&address).is_none());
-    let name = name.or(host).filter(|name| !name.is_empty()).ok_or_else(|| PlanError::Unnamed(entry.to_owned()))?;
+    let name =
+        name.or(host).filter(|name| !name.is_empty()).ok_or_else(|| ClusterPlanError::Unnamed(entry.to_owned()))?;
     Ok((name.to_owned(), address))
 }

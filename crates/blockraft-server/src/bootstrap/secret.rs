@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use blockraft_input::text;
-use blockraft_transport_quic::pki::authority::IssueError;
+use blockraft_transport_quic::pki::authority::IssueCertificateError;
 use blockraft_transport_quic::{Authority, Credentials, Subject};
 use blockraft_types::ClusterId;
 use rand::random;
@@ -46,7 +46,7 @@ pub enum SecretError {
     Newer,
     /// No key could be made.
     #[error("can't create the certificate authority")]
-    Issue(#[from] IssueError),
+    Issue(#[from] IssueCertificateError),
     /// The secret's text was given instead of a path.
     #[error("expected the name of the secret's file, not its text")]
     NoPath,

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use blockraft_transport_quic::{QuicLimits, QuicTransport, Refusal};
+use blockraft_transport_quic::{ConnectionCloseReason, QuicLimits, QuicTransport};
 use tokio::time::{Instant, sleep};
 
 use crate::bootstrap::plan::ClusterPlan;
@@ -61,7 +61,9 @@ pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     let deadline = Instant::now() + QuicLimits::default().dial_pause_max + UNANSWERED_DIAL_TAIL;
     // Both refusals happen only if the dialler has a certificate of the cluster. The first is a dial for this id, and
     // the second a dial for another id.
-    let is_by_member = |refusal: &Refusal| matches!(refusal, Refusal::NoCommonVersion | Refusal::UnexpectedNode);
+    let is_by_member = |refusal: &ConnectionCloseReason| {
+        matches!(refusal, ConnectionCloseReason::NoCommonVersion | ConnectionCloseReason::UnexpectedNode)
+    };
     while !endpoint.refusals().iter().any(|(refusal, count)| is_by_member(refusal) && *count > 0) {
         if Instant::now() >= deadline {
             return false;

@@ -29,7 +29,7 @@ use crate::certificates::{
     ADMIN_DIR, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, BOOTSTRAP_RECORD_FILE, CaDirectory, leads_back,
 };
 use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
-use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::file_access::{is_present, with_owner};
 use crate::location::{self, ON_VOLUME};
 use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
@@ -319,7 +319,7 @@ mod tests {
     use std::time::{Duration, SystemTime};
 
     use blockraft_client::ClientConfig;
-    use blockraft_transport_quic::pki::authority::Validity;
+    use blockraft_transport_quic::pki::authority::CertificateValidity;
 
     use super::MemberVolume;
     use crate::certificates::CaDirectory;
@@ -335,7 +335,7 @@ mod tests {
         let held = || ClientConfig::load(&client).unwrap().credentials;
         let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
         let volume_dir = CaDirectory::open(&dir).unwrap();
-        let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
+        let validity = CertificateValidity { from: in_days(2_200), until: in_days(4_000) };
         let early = volume_dir.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
         fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
         fs::write(client.join("client.key"), &early.key_pem).unwrap();

@@ -22,14 +22,14 @@ use tracing::{info, warn};
 use crate::address::{NO_PEERS, listening_for};
 use crate::address_file::MemberAddresses;
 use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep, InquiryRound};
-use crate::bootstrap::inquiry::{self, EmptyMember, INQUIRY_HEAD, InquiryResponse, RunningMember};
+use crate::bootstrap::inquiry::{self, BootstrapInquiryResponse, INQUIRY_HEAD, RunningMember, UninitializedMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::bootstrap::unfinished_data_dir::UnfinishedDataDir;
 use crate::bootstrap::vetoes;
 use crate::bootstrap::volume::MemberVolume;
 use crate::certificates::ADMIN_DIR;
 use crate::data_dir::NodeFile;
-use crate::error::{ErrorKind, OrKind, ServerError, blocking};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError, blocking};
 use crate::init::draw_reset_key;
 use crate::settings::Settings;
 
@@ -49,8 +49,12 @@ pub(crate) async fn until_formatted(
         let veto = blocking(move || vetoes::find(&path, &own_plan).or_kind(ErrorKind::Storage)).await?;
         let mut decider = BootstrapDecider::new(plan, incarnation);
         decider.veto.clone_from(&veto);
-        let own =
-            InquiryResponse::Empty(EmptyMember { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
+        let own = BootstrapInquiryResponse::Empty(UninitializedMember {
+            name: plan.name.clone(),
+            incarnation,
+            listed: plan.listed(),
+            veto,
+        });
         let (endpoint, questions) = listen(plan, NodeId(0), incarnation, settings).or_kind(ErrorKind::Network)?;
         info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
         let deciding = ask_until_decided(&volume, plan, decider);
@@ -111,7 +115,7 @@ fn listen(
 async fn respond_during<T>(
     endpoint: &QuicTransport,
     questions: ClientListener,
-    own: &InquiryResponse,
+    own: &BootstrapInquiryResponse,
     work: impl Future<Output = T>,
 ) -> Result<T, ServerError> {
     let done = tokio::select! {
@@ -123,7 +127,7 @@ async fn respond_during<T>(
     done
 }
 
-async fn respond(questions: ClientListener, own: &InquiryResponse) {
+async fn respond(questions: ClientListener, own: &BootstrapInquiryResponse) {
     while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
         match own.encode().filter(|_| header == INQUIRY_HEAD) {
             Some(head) => drop(responder.respond(head, Bytes::new()).await),
@@ -149,7 +153,8 @@ async fn ask_until_decided(
         }
         match step {
             BootstrapStep::Format(file, addresses) => {
-                let is_bootstrap = !round.values().any(|response| matches!(response, Ok(InquiryResponse::Running(_))));
+                let is_bootstrap =
+                    !round.values().any(|response| matches!(response, Ok(BootstrapInquiryResponse::Running(_))));
                 return Ok(AssignedIdentity { file, addresses, is_bootstrap });
             }
             _ if is_told => {}
@@ -183,8 +188,7 @@ async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Bootst
     }
     let mut round = InquiryRound::new();
     while let Some((name, response)) = asking.next().await {
-        let is_enough =
-            matches!(&response, Ok(InquiryResponse::Running(running)) if decider.identity_in(running).is_some());
+        let is_enough = matches!(&response, Ok(BootstrapInquiryResponse::Running(running)) if decider.identity_in(running).is_some());
         round.insert(name.clone(), response.map_err(|error| format!("{error:#}")));
         if is_enough {
             break;
@@ -209,7 +213,8 @@ fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, ro
         let removals: String = unlisted.into_iter().map(removal).collect();
         return format!("the cluster exists without this member. {removals}To add this member, run {command}");
     };
-    let is_empty = |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(InquiryResponse::Empty(_))));
+    let is_empty =
+        |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(BootstrapInquiryResponse::Empty(_))));
     let empty = plan.members.iter().filter(|(name, _)| is_empty(name));
     let lost = empty.flat_map(|(_, address)| running.at(address.as_str())).filter(|member| member.is_voter).count();
     let voters = running.members.iter().filter(|member| member.is_voter).count();

@@ -17,7 +17,7 @@ use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 
 /// The bucket opener of a server, unless the program supplies its own.
 #[derive(Clone, Debug)]
-pub(crate) struct DefaultOpener {
+pub(crate) struct DefaultBucketOpener {
     data_dir: PathBuf,
     threads: BucketThreads,
     warned: Arc<Once>,
@@ -38,7 +38,7 @@ impl fmt::Debug for OpenBucket {
     }
 }
 
-impl DefaultOpener {
+impl DefaultBucketOpener {
     pub(crate) fn new(data_dir: &Path) -> Self {
         Self {
             data_dir: data_dir.to_owned(),
@@ -90,7 +90,7 @@ impl DefaultOpener {
 }
 
 #[async_trait]
-impl BucketOpener for DefaultOpener {
+impl BucketOpener for DefaultBucketOpener {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let opener = self.clone();
         let address = address.to_owned();
@@ -103,14 +103,14 @@ impl BucketOpener for DefaultOpener {
 /// An opener for [a restore](crate::backup::RestoreOptions::bucket_opener) that uses only these settings.
 #[must_use]
 pub fn s3_opener(settings: S3Settings) -> Arc<dyn BucketOpener> {
-    Arc::new(SetOpener(settings))
+    Arc::new(ConfiguredBucketOpener(settings))
 }
 
 #[derive(Debug)]
-struct SetOpener(S3Settings);
+struct ConfiguredBucketOpener(S3Settings);
 
 #[async_trait]
-impl BucketOpener for SetOpener {
+impl BucketOpener for ConfiguredBucketOpener {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         address.parse::<Target>()?.open(&self.0)
     }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::side_threads::SideThreads;
+use crate::side_threads::BackgroundRuntime;
 
 /// The threads for bucket requests, which start on first use.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(super) struct BucketThreads {
 enum BucketThreadsState {
     #[default]
     Unused,
-    Running(SideThreads),
+    Running(BackgroundRuntime),
     Stopped,
 }
 
@@ -48,7 +48,7 @@ impl BucketThreads {
         {
             let mut state = self.state.lock();
             if matches!(*state, BucketThreadsState::Unused) {
-                let threads = SideThreads::start("bucket", WORKERS);
+                let threads = BackgroundRuntime::start("bucket", WORKERS);
                 *state =
                     BucketThreadsState::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
             }

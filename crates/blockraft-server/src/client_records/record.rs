@@ -6,37 +6,37 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
 
 /// A key that was issued to a client. It holds nothing secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct KeyRecord {
+pub(crate) struct IssuedKeyRecord {
     pub(crate) name: ClientName,
     pub(crate) key: KeyFingerprint,
-    pub(crate) validity: Validity,
+    pub(crate) validity: CertificateValidity,
     /// The key of the CA that signed the certificate; `None` for a CA that was already replaced when this was recorded.
     pub(crate) issuer: Option<KeyFingerprint>,
 }
 
 /// A record in the copy on a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CopiedRecord {
-    pub(crate) record: KeyRecord,
+pub(crate) struct CopiedClientRecord {
+    pub(crate) record: IssuedKeyRecord,
     pub(crate) is_revoked: bool,
 }
 
 /// The start and the end of the validity in seconds since 1970, and the issuer.
 type StoredValidity = (u64, u64, Option<[u8; 32]>);
 
-impl KeyRecord {
+impl IssuedKeyRecord {
     pub(crate) fn is_admin(&self) -> bool {
         self.name.as_str() == ADMIN
     }
 
     /// The reference's name after [`KEYS`], and its target.
     pub(crate) fn to_reference(&self) -> (String, ReferenceTarget) {
-        let Validity { from, until } = self.validity;
+        let CertificateValidity { from, until } = self.validity;
         let stored: StoredValidity = (seconds(from), seconds(until), self.issuer.map(|issuer| *issuer.as_bytes()));
         (format!("{}/{}", self.name, self.key), ReferenceTarget(cid_of(&stored)))
     }
@@ -49,14 +49,14 @@ impl KeyRecord {
 
     fn parse(name: &str, key: &str, (from, until): (u64, u64), issuer: Option<KeyFingerprint>) -> Option<Self> {
         let time = |seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds));
-        let validity = Validity { from: time(from)?, until: time(until)? };
+        let validity = CertificateValidity { from: time(from)?, until: time(until)? };
         Some(Self { name: name.parse().ok()?, key: key.parse().ok()?, validity, issuer })
     }
 }
 
-pub(crate) fn encode_copy(records: &[CopiedRecord]) -> String {
+pub(crate) fn encode_copy(records: &[CopiedClientRecord]) -> String {
     let mut text = format!("{FIRST_LINE}\n");
-    for CopiedRecord { record: KeyRecord { name, key, validity, issuer }, is_revoked } in records {
+    for CopiedClientRecord { record: IssuedKeyRecord { name, key, validity, issuer }, is_revoked } in records {
         let from = seconds(validity.from);
         let until = seconds(validity.until);
         let issuer = issuer.map_or_else(|| "-".to_owned(), |issuer| issuer.to_string());
@@ -67,11 +67,11 @@ pub(crate) fn encode_copy(records: &[CopiedRecord]) -> String {
 }
 
 /// Skips damaged lines, which the running member writes again.
-pub(crate) fn decode_copy(text: &str) -> Vec<CopiedRecord> {
+pub(crate) fn decode_copy(text: &str) -> Vec<CopiedClientRecord> {
     let decode = |line: &str| {
         let [name, key, from, until, issuer, state] = line.split(' ').collect::<Vec<_>>().try_into().ok()?;
-        let record = KeyRecord::parse(name, key, (from.parse().ok()?, until.parse().ok()?), issuer.parse().ok())?;
-        Some(CopiedRecord { record, is_revoked: state == "revoked" })
+        let record = IssuedKeyRecord::parse(name, key, (from.parse().ok()?, until.parse().ok()?), issuer.parse().ok())?;
+        Some(CopiedClientRecord { record, is_revoked: state == "revoked" })
     };
     text.lines().filter_map(decode).collect()
 }

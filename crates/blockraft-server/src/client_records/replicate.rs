@@ -16,15 +16,22 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
 use crate::certificates::{ADMIN_DIR, CaDirectory, ISSUED};
-use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
+use crate::client_records::record::{COPY, CopiedClientRecord, IN_USE, IssuedKeyRecord, KEYS, encode_copy};
 use crate::own_references::{self, ReferenceListing};
 use crate::revoked_keys::REVOKED_KEYS_PREFIX;
 use crate::{durable_file, file_access};
 
 /// Runs until the node stops. Writes nothing while the volume and the cluster agree.
 pub(crate) async fn run(node: Node, volume: PathBuf) {
-    let mut task =
-        RecordReplicator { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
+    let mut task = ClientRecordReplicator {
+        node,
+        volume,
+        scan: None,
+        copied: None,
+        settled: None,
+        is_caught_up: false,
+        warned: None,
+    };
     loop {
         let pause = match Box::pin(task.step()).await {
             // A command may be waiting for its record to appear in the copy.
@@ -39,12 +46,12 @@ pub(crate) async fn run(node: Node, volume: PathBuf) {
     }
 }
 
-struct RecordReplicator {
+struct ClientRecordReplicator {
     node: Node,
     volume: PathBuf,
-    scan: Option<VolumeScan>,
+    scan: Option<VolumeRecordScan>,
     /// The records in the volume's copy, if this task has checked it since the last scan.
-    copied: Option<Vec<CopiedRecord>>,
+    copied: Option<Vec<CopiedClientRecord>>,
     /// The catalog's position at which nothing was left to do for the last scan.
     settled: Option<Position>,
     is_caught_up: bool,
@@ -52,16 +59,16 @@ struct RecordReplicator {
 }
 
 /// The records that the volume held when it was last read.
-struct VolumeScan {
+struct VolumeRecordScan {
     at: Instant,
     modified: [Option<SystemTime>; 2],
     /// How long the scan stays valid while `modified` stays the same.
     lifetime: Duration,
-    records: Vec<KeyRecord>,
+    records: Vec<IssuedKeyRecord>,
     admin: Option<KeyFingerprint>,
 }
 
-impl RecordReplicator {
+impl ClientRecordReplicator {
     /// Synchronizes the volume and the cluster once, and returns the number of changed records.
     async fn step(&mut self) -> Result<usize, anyhow::Error> {
         if self.node.current_leader().is_none() {
@@ -105,7 +112,7 @@ impl RecordReplicator {
             // Some file systems have coarse times, and miss a second change.
             let lifetime = if is_unchanged { IDLE_RESCAN_INTERVAL } else { RESCAN_INTERVAL };
             let (records, admin) = CaDirectory::open(&volume)?.key_records()?;
-            Ok::<_, anyhow::Error>(Some(VolumeScan { at: Instant::now(), modified, lifetime, records, admin }))
+            Ok::<_, anyhow::Error>(Some(VolumeRecordScan { at: Instant::now(), modified, lifetime, records, admin }))
         };
         if let Some(scan) = spawn_blocking(read).await?? {
             self.scan = Some(scan);
@@ -116,12 +123,12 @@ impl RecordReplicator {
     }
 
     async fn copy(&mut self, listing: &ReferenceListing, revoked: &ReferenceListing) -> Result<(), anyhow::Error> {
-        let records = listing.iter().filter_map(|(name, target)| KeyRecord::of_reference(name, target));
+        let records = listing.iter().filter_map(|(name, target)| IssuedKeyRecord::of_reference(name, target));
         // Don't copy `admin` records. Each volume has its own `admin` credentials, and those of other members must not
         // hide them in `client list`.
         let records: Vec<_> = records
             .filter(|record| !record.is_admin())
-            .map(|record| CopiedRecord { is_revoked: revoked.contains_key(&record.key.to_string()), record })
+            .map(|record| CopiedClientRecord { is_revoked: revoked.contains_key(&record.key.to_string()), record })
             .collect();
         if self.copied.as_ref() != Some(&records) {
             let volume = self.volume.clone();
@@ -171,15 +178,15 @@ pub(super) struct ReferenceChanges {
 ///
 /// An expired record is deleted only to make space, so that a wrong clock can't empty the list.
 pub(super) fn changes<'a>(
-    own: impl IntoIterator<Item = &'a KeyRecord>,
+    own: impl IntoIterator<Item = &'a IssuedKeyRecord>,
     listing: &ReferenceListing,
     now: SystemTime,
     records_max: usize,
 ) -> ReferenceChanges {
     let mut expired = listing
         .iter()
-        .filter(|(name, target)| KeyRecord::of_reference(name, target).is_some_and(|it| it.validity.until < now));
-    let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(KeyRecord::to_reference);
+        .filter(|(name, target)| IssuedKeyRecord::of_reference(name, target).is_some_and(|it| it.validity.until < now));
+    let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(IssuedKeyRecord::to_reference);
     let mut next = ReferenceChanges::default();
     let mut added = BTreeSet::new();
     for (name, target) in unexpired.filter(|(name, _)| !listing.contains_key(name)) {
@@ -202,7 +209,7 @@ pub(super) fn changes<'a>(
     next
 }
 
-fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Error> {
+fn write_copy(volume: &Path, records: &[CopiedClientRecord]) -> Result<(), anyhow::Error> {
     let path = volume.join(ISSUED).join(COPY);
     let text = encode_copy(records);
     let is_current = match fs::read(&path) {

@@ -6,22 +6,22 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{ReferenceTarget, Reserved};
+use blockraft_catalog::{ReferenceTarget, ReservedReferenceKind};
 use blockraft_test_inputs::check_parser;
 use blockraft_transport_quic::KeyFingerprint;
-use blockraft_transport_quic::pki::authority::Validity;
+use blockraft_transport_quic::pki::authority::CertificateValidity;
 
 use crate::certificates::{CaDirectory, CertificateError, SigningAuthority};
-use crate::client_records::record::{CopiedRecord, IN_USE, KEYS, KeyRecord, decode_copy, encode_copy};
+use crate::client_records::record::{CopiedClientRecord, IN_USE, IssuedKeyRecord, KEYS, decode_copy, encode_copy};
 use crate::client_records::replicate::{ReferenceChanges, changes};
 use crate::init::{self, InitOptions};
 use crate::own_references::ReferenceListing;
 
-fn record(key: u8, until: u64) -> KeyRecord {
-    KeyRecord {
+fn record(key: u8, until: u64) -> IssuedKeyRecord {
+    IssuedKeyRecord {
         name: "laptop".parse().unwrap(),
         key: KeyFingerprint::from_bytes([key; 32]),
-        validity: Validity {
+        validity: CertificateValidity {
             from: UNIX_EPOCH + Duration::from_secs(1),
             until: UNIX_EPOCH + Duration::from_secs(until),
         },
@@ -39,12 +39,15 @@ fn records_have_their_golden_bytes_below_the_prefix_that_a_restore_drops() {
     let (name, target) = record(0xab, 300).to_reference();
     assert_eq!(format!("{KEYS}{name}"), format!("blockraft/client/key/laptop/{}", "ab".repeat(32)));
     assert_eq!(Vec::from(target.clone()), [&[1, 0x55, 0, 37, 1, 1, 0xac, 2, 1][..], &[0xcd; 32]].concat());
-    assert_eq!(KeyRecord::of_reference(&name, &target), Some(record(0xab, 300)));
-    assert!(KEYS.starts_with(Reserved::Client.prefix()) && IN_USE.starts_with(Reserved::Client.prefix()));
+    assert_eq!(IssuedKeyRecord::of_reference(&name, &target), Some(record(0xab, 300)));
+    assert!(
+        KEYS.starts_with(ReservedReferenceKind::Client.prefix())
+            && IN_USE.starts_with(ReservedReferenceKind::Client.prefix())
+    );
 
     let copied = [
-        CopiedRecord { record: record(0xab, 300), is_revoked: false },
-        CopiedRecord { record: KeyRecord { issuer: None, ..record(1, 2) }, is_revoked: true },
+        CopiedClientRecord { record: record(0xab, 300), is_revoked: false },
+        CopiedClientRecord { record: IssuedKeyRecord { issuer: None, ..record(1, 2) }, is_revoked: true },
     ];
     assert_eq!(encode_copy(&copied), golden_copy());
     assert_eq!(decode_copy(&(golden_copy() + "laptop 01")), copied);
@@ -60,8 +63,10 @@ fn mutated_client_records_survive_encoding() {
     let (name, target) = record(0xab, 300).to_reference();
     check_parser(&[Vec::from(target)], |bytes| {
         let target = ReferenceTarget::try_from(bytes.to_vec()).ok();
-        let Some(record) = target.and_then(|target| KeyRecord::of_reference(&name, &target)) else { return false };
-        assert_eq!(KeyRecord::of_reference(&name, &record.to_reference().1), Some(record));
+        let Some(record) = target.and_then(|target| IssuedKeyRecord::of_reference(&name, &target)) else {
+            return false;
+        };
+        assert_eq!(IssuedKeyRecord::of_reference(&name, &record.to_reference().1), Some(record));
         true
     });
 }
@@ -69,7 +74,7 @@ fn mutated_client_records_survive_encoding() {
 #[test]
 fn expired_records_are_deleted_only_to_stay_within_the_limit() {
     let now = UNIX_EPOCH + Duration::from_secs(100);
-    let listing: ReferenceListing = [record(1, 50), record(2, 200)].iter().map(KeyRecord::to_reference).collect();
+    let listing: ReferenceListing = [record(1, 50), record(2, 200)].iter().map(IssuedKeyRecord::to_reference).collect();
     let own = [record(2, 200), record(3, 200), record(3, 200), record(4, 200), record(5, 50)];
     let add = |key| (record(key, 200).to_reference().0, Some(record(key, 200).to_reference().1));
     let delete = || (record(1, 50).to_reference().0, None);
@@ -83,9 +88,9 @@ fn expired_records_are_deleted_only_to_stay_within_the_limit() {
 }
 
 /// Leaves the directory with only the cluster's copy of the client `laptop`, as on another member's volume.
-fn keep_only_the_copy(dir: &Path, records: &[KeyRecord], is_revoked: bool) {
+fn keep_only_the_copy(dir: &Path, records: &[IssuedKeyRecord], is_revoked: bool) {
     let laptop = records.iter().filter(|record| record.name.as_str() == "laptop");
-    let copied: Vec<_> = laptop.map(|record| CopiedRecord { record: record.clone(), is_revoked }).collect();
+    let copied: Vec<_> = laptop.map(|record| CopiedClientRecord { record: record.clone(), is_revoked }).collect();
     fs::remove_dir_all(dir.join("issued")).unwrap();
     fs::create_dir(dir.join("issued")).unwrap();
     fs::write(dir.join("issued/cluster.txt"), encode_copy(&copied)).unwrap();

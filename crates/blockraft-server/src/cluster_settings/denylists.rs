@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::ReferenceTarget;
-use blockraft_catalog::settings_records::{DENYLIST_PIN, KeyRecord, SETTINGS, SHORT_VALUE_BYTES_MAX};
+use blockraft_catalog::settings_records::{DENYLIST_PIN, SETTINGS, SHORT_VALUE_BYTES_MAX, SettingHeadRecord};
 use blockraft_client::{
-    Client, Consistency, DagError, OnUnknownOutcome, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
+    Client, Consistency, DagError, PinExtent, PinOptions, PutError, UnknownOutcomePolicy, UnpinExtentFilter,
+    UnpinOptions,
 };
 use blockraft_node_core::member::settings_store::SettingValue;
 use tracing::debug;
 
 use crate::cluster_settings::in_force::until_in_force;
-use crate::cluster_settings::list_file::{FILE_RULE, ListFile, ListLayout, appended, index_key};
+use crate::cluster_settings::list_file::{DenylistBlockFile, DenylistTextLayout, FILE_RULE, appended, index_key};
 use crate::cluster_settings::values::{ClusterSettingError, listed, read, remove, text, write};
 use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 
@@ -33,7 +34,7 @@ pub async fn denylist_blocks(client: &Client) -> Result<BTreeMap<Multihash, Stri
     let mut blocks = BTreeMap::new();
     keys.push(DENYLIST.to_owned());
     for key in keys {
-        for file in ListFile::all_in(&read_index(client, &key).await?.1) {
+        for file in DenylistBlockFile::all_in(&read_index(client, &key).await?.1) {
             blocks.extend(file.chunks.iter().chain(file.root.multihash()).map(|name| (*name, key.clone())));
         }
     }
@@ -54,7 +55,7 @@ async fn names(client: &Client) -> Result<Vec<(String, bool)>, DagError> {
     let named = heads.into_iter().filter_map(|head| {
         let key = head.name.strip_prefix(SETTINGS).filter(|key| is_denylist(key))?.to_owned();
         let is_unset =
-            ReferenceTarget(head.current.target).record::<KeyRecord>().is_ok_and(|head| head.value.is_none());
+            ReferenceTarget(head.current.target).record::<SettingHeadRecord>().is_ok_and(|head| head.value.is_none());
         Some((key, !is_unset))
     });
     Ok(named.collect())
@@ -80,12 +81,14 @@ pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) 
 
 async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<String>, ClusterSettingError> {
     let (_, index) = read_index(client, key).await?;
-    let Some(ListLayout { before, chunks, after }) = ListLayout::of(value, &index) else { return Ok(None) };
+    let Some(DenylistTextLayout { before, chunks, after }) = DenylistTextLayout::of(value, &index) else {
+        return Ok(None);
+    };
     let mut bytes = before.as_bytes().to_vec();
     for chunk in chunks {
         let block = client.get(chunk, Consistency::Linearizable).await.map_err(|error| block_failure(key, error))?;
         let Some(block) = block else { return Ok(None) };
-        bytes.extend_from_slice(ListFile::text_of(&block));
+        bytes.extend_from_slice(DenylistBlockFile::text_of(&block));
     }
     if !after.is_empty() && !bytes.ends_with(b"\n") {
         bytes.push(b'\n');
@@ -120,13 +123,13 @@ pub(super) async fn replace_list(
     }
     // Each of these files belongs to a value that this change replaces, or to a writer that it overtakes.
     let (found_index, index) = read_index(client, key).await?;
-    let older = ListFile::all_in(&index);
+    let older = DenylistBlockFile::all_in(&index);
     if list.len() <= INLINE_BYTES_MAX {
         write(client, key, found, list).await?;
         delete_files(client, key, &older).await;
         return Ok(());
     }
-    let (file, blocks) = ListFile::split(list, rand::random());
+    let (file, blocks) = DenylistBlockFile::split(list, rand::random());
     let index = index + &file.index_entry();
     if index.len() > SHORT_VALUE_BYTES_MAX {
         let problem = format!("too many old files of {key} couldn't be deleted: check the cluster, and unset the list");
@@ -156,7 +159,7 @@ pub(super) async fn remove_list(client: &Client, key: &str) -> Result<bool, Clus
     let (_, index) = read_index(client, key).await?;
     let existed = remove(client, key).await?;
     if existed {
-        delete_files(client, key, &ListFile::all_in(&index)).await;
+        delete_files(client, key, &DenylistBlockFile::all_in(&index)).await;
     }
     Ok(existed)
 }
@@ -175,9 +178,14 @@ async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSetting
 }
 
 /// Stores and pins a file. Returns false if the cluster's `block_bytes_max` is too small for it.
-async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>) -> Result<bool, ClusterSettingError> {
+async fn upload(
+    client: &Client,
+    key: &str,
+    file: &DenylistBlockFile,
+    blocks: Vec<Block>,
+) -> Result<bool, ClusterSettingError> {
     let import = client.open_import().await?;
-    let failed = client.put_many(blocks, OnUnknownOutcome::default()).await.into_iter().find_map(Result::err);
+    let failed = client.put_many(blocks, UnknownOutcomePolicy::default()).await.into_iter().find_map(Result::err);
     let stored = match failed {
         None => {
             let pins = client.pin_set();
@@ -199,15 +207,15 @@ async fn read_index(client: &Client, key: &str) -> Result<(SettingValue, String)
 }
 
 /// The list's next change deletes the files that this call leaves.
-async fn delete_files(client: &Client, key: &str, files: &[ListFile]) {
+async fn delete_files(client: &Client, key: &str, files: &[DenylistBlockFile]) {
     if let Err(error) = try_delete_files(client, key, files).await {
         debug!(key, %error, "old_setting_not_removed");
     }
 }
 
-async fn try_delete_files(client: &Client, key: &str, files: &[ListFile]) -> Result<(), ClusterSettingError> {
+async fn try_delete_files(client: &Client, key: &str, files: &[DenylistBlockFile]) -> Result<(), ClusterSettingError> {
     let pins = client.pin_set();
-    let options = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(DENYLIST_PIN);
+    let options = UnpinOptions::new(UnpinExtentFilter::Only(PinExtent::Recursive)).named(DENYLIST_PIN);
     let mut deleted = Vec::new();
     for file in files {
         pins.remove(&file.root, &options).await?;
@@ -218,8 +226,11 @@ async fn try_delete_files(client: &Client, key: &str, files: &[ListFile]) -> Res
         }
     }
     let (found, index) = read_index(client, key).await?;
-    let left: String =
-        ListFile::all_in(&index).iter().filter(|file| !deleted.contains(file)).map(ListFile::index_entry).collect();
+    let left: String = DenylistBlockFile::all_in(&index)
+        .iter()
+        .filter(|file| !deleted.contains(file))
+        .map(DenylistBlockFile::index_entry)
+        .collect();
     if left == index && found.texts.is_some() { Ok(()) } else { write(client, &index_key(key), found, &left).await }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::ReferenceTarget;
-use blockraft_catalog::settings_records::KeyRecord;
+use blockraft_catalog::settings_records::SettingHeadRecord;
 use blockraft_client::internal::reports::QueriedMember;
 use blockraft_client::{Client, Consistency, DagError, ListedReference};
 use blockraft_node::internal::SETTINGS;
@@ -26,8 +26,9 @@ pub async fn differences(client: &Client, nodes: &[QueriedMember]) -> Result<Vec
     let marks = listed(client, NO_GATEWAY, Consistency::Local).await?;
     let stances = |node: NodeId| Some((node, record(&records, &format!("{SETTING_REPORTS_PREFIX}{}", node.0))?));
     let members = nodes.iter().filter_map(|(member, _)| stances(member.node));
-    let is_set =
-        |key: &str| record::<KeyRecord>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
+    let is_set = |key: &str| {
+        record::<SettingHeadRecord>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some())
+    };
     let mut sentences = compare(&members.collect(), is_set);
     let lacks_gateway =
         |(member, _): &QueriedMember| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();

@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_catalog::settings_records::{KeyRecord, SHORT_VALUE_BYTES_MAX, StoredChunk, VALUE_BYTES_MAX};
+use blockraft_catalog::settings_records::{SHORT_VALUE_BYTES_MAX, SettingChunkId, SettingHeadRecord, VALUE_BYTES_MAX};
 use blockraft_http::{ActiveDenylist, VirtualHosts};
 use blockraft_node::internal::{SETTINGS, SettingsWatch};
-use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
+use blockraft_node::{Consistency, Node, ReadError, TieringPolicy};
 use blockraft_protocol::client::SettingStatus;
 use blockraft_types::LogIndex;
 use tokio::sync::{Notify, mpsc, watch};
@@ -23,7 +23,7 @@ use tracing::{info, warn};
 
 use crate::cluster_settings::cache::{LongDenylist, SettingsCache};
 use crate::cluster_settings::list_file::{FILE_RULE, index_key};
-use crate::cluster_settings::list_load::{DAMAGED, ListLoad, PAGES_MAX, interim_key};
+use crate::cluster_settings::list_load::{DAMAGED, DenylistLoadInput, PAGES_MAX, interim_key};
 use crate::cluster_settings::reporter::{ListenerProblems, SettingsReporter};
 use crate::cluster_settings::sites::keep_sites;
 use crate::settings::shared::{ClusterValues, DENYLIST, EffectiveSettings, SHARE, is_denylist};
@@ -43,7 +43,7 @@ pub(crate) struct SettingsFollower {
     read: Option<u64>,
     /// The stored chunks from which each known value was read. Stored chunks never change, so the same chunks mean the
     /// same value.
-    runs: BTreeMap<String, Vec<StoredChunk>>,
+    runs: BTreeMap<String, Vec<SettingChunkId>>,
     /// The known value of each denylist in force, possibly an earlier one.
     lists: ClusterValues,
     /// The placeholder of each long denylist that was read from the cluster, and copied to the data directory.
@@ -68,7 +68,7 @@ pub(crate) struct SettingsFollower {
 
 #[derive(Clone)]
 struct PendingDenylist {
-    load: Arc<ListLoad>,
+    load: Arc<DenylistLoadInput>,
     /// Whether requests wait for the next attempt.
     holds_requests: bool,
     /// The time of the next attempt.
@@ -84,7 +84,7 @@ impl KnownSettings {
     }
 
     /// The policy to start the node with.
-    pub(crate) fn cold(&self) -> ColdPolicy {
+    pub(crate) fn cold(&self) -> TieringPolicy {
         self.own.under(&self.kept.values).0.cold
     }
 }
@@ -161,7 +161,7 @@ impl SettingsFollower {
     }
 
     /// Makes one attempt to put a long denylist in force, and follows other changes meanwhile.
-    async fn load(&mut self, load: &ListLoad) {
+    async fn load(&mut self, load: &DenylistLoadInput) {
         let node = self.node.clone();
         let dir = self.known.data_dir.clone();
         let begun = Instant::now();
@@ -198,7 +198,7 @@ impl SettingsFollower {
         }
     }
 
-    async fn finish_load(&mut self, load: &ListLoad, loaded: Result<LongDenylist, String>, took: Duration) {
+    async fn finish_load(&mut self, load: &DenylistLoadInput, loaded: Result<LongDenylist, String>, took: Duration) {
         let key = &load.key;
         // Use a version that lacks only appended rules. Otherwise frequent appends would keep the file from ever
         // loading.
@@ -263,7 +263,7 @@ impl SettingsFollower {
             // Iterate in reverse, so that a list's index comes before the list.
             for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
-                let text = match reference.target.record::<KeyRecord>().map(|head| head.value) {
+                let text = match reference.target.record::<SettingHeadRecord>().map(|head| head.value) {
                     Ok(None) => continue,
                     Ok(Some(runs)) if self.runs.get(key) == Some(&runs) => {
                         self.is_check_due = true;
@@ -277,7 +277,7 @@ impl SettingsFollower {
                         match text {
                             Some(value) if is_long_denylist(key, &value) => {
                                 let index = values.get(&index_key(key)).map_or("", String::as_str);
-                                let list = self.pending_for(ListLoad::new(key, value, index));
+                                let list = self.pending_for(DenylistLoadInput::new(key, value, index));
                                 pending.extend(list.map(|list| (key.to_owned(), list)));
                                 None
                             }
@@ -324,7 +324,7 @@ impl SettingsFollower {
     }
 
     /// The pending load for this version of a list; `None` if the version is already in force.
-    fn pending_for(&self, load: ListLoad) -> Option<PendingDenylist> {
+    fn pending_for(&self, load: DenylistLoadInput) -> Option<PendingDenylist> {
         let key = &load.key;
         if [&self.lists, &self.copied, &self.known.kept.values].iter().all(|it| it.get(key) == Some(&load.placeholder))
         {
@@ -356,7 +356,7 @@ impl SettingsFollower {
         }
     }
 
-    async fn text(&self, key: &str, runs: &[StoredChunk]) -> Result<Option<String>, ReadError> {
+    async fn text(&self, key: &str, runs: &[SettingChunkId]) -> Result<Option<String>, ReadError> {
         let (sender, mut pages) = mpsc::channel::<Vec<u8>>(PAGES_MAX);
         let mut bytes = Vec::new();
         let collect = async {
@@ -372,7 +372,7 @@ impl SettingsFollower {
     async fn send_pages(
         &self,
         key: &str,
-        runs: &[StoredChunk],
+        runs: &[SettingChunkId],
         pages: mpsc::Sender<Vec<u8>>,
     ) -> Result<bool, ReadError> {
         if length(runs) > VALUE_BYTES_MAX {
@@ -484,7 +484,7 @@ fn is_long_denylist(key: &str, value: &str) -> bool {
     is_denylist(key) && (value.len() > SHORT_VALUE_BYTES_MAX || value.contains(FILE_RULE))
 }
 
-fn length(runs: &[StoredChunk]) -> usize {
+fn length(runs: &[SettingChunkId]) -> usize {
     runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add)
 }
 

@@ -12,20 +12,20 @@ use blockraft_files::dag::value::Value;
 
 /// The blocks of one file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ListFile {
+pub(super) struct DenylistBlockFile {
     /// A DAG-CBOR array of links to the chunks, so that one pin holds them all.
     pub(super) root: Cid,
     pub(super) chunks: Vec<Multihash>,
 }
 
 /// The text of a list in order: `before`, the chunks, and `after` on a new line.
-pub(super) struct ListLayout<'a> {
+pub(super) struct DenylistTextLayout<'a> {
     pub(super) before: &'a str,
     pub(super) chunks: Vec<Multihash>,
     pub(super) after: &'a str,
 }
 
-impl ListFile {
+impl DenylistBlockFile {
     /// Splits a text of at most 64 MiB. Each chunk starts with `salt`, so no other content shares a block with the
     /// file, and nobody can guess its CIDs.
     pub(super) fn split(text: &str, salt: [u8; SALT_BYTES]) -> (Self, Vec<Block>) {
@@ -69,7 +69,7 @@ impl ListFile {
     }
 }
 
-impl<'a> ListLayout<'a> {
+impl<'a> DenylistTextLayout<'a> {
     /// `None` if the value names a file that the index lacks, or several files.
     pub(super) fn of(value: &'a str, index: &str) -> Option<Self> {
         let Some((before, rest)) = value.split_once(FILE_RULE) else {
@@ -77,7 +77,7 @@ impl<'a> ListLayout<'a> {
         };
         let (root, after) = rest.split_once('\n').unwrap_or((rest, ""));
         let root: Cid = root.parse().ok()?;
-        let file = ListFile::all_in(index).into_iter().find(|file| file.root == root)?;
+        let file = DenylistBlockFile::all_in(index).into_iter().find(|file| file.root == root)?;
         (!after.contains(FILE_RULE)).then_some(Self { before, chunks: file.chunks, after })
     }
 }
@@ -105,28 +105,29 @@ const CHUNKS_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX.d
 mod tests {
     use blockraft_http::Denylist;
 
-    use super::{ListFile, ListLayout};
+    use super::{DenylistBlockFile, DenylistTextLayout};
 
     #[test]
     fn the_root_has_the_bytes_that_release_0_5_wrote() {
-        let (_, blocks) = ListFile::split("#", [1; 16]);
+        let (_, blocks) = DenylistBlockFile::split("#", [1; 16]);
         let link = blocks[0].cid(blockraft_blocks::Codec::RAW).to_bytes();
         assert_eq!(blocks[1].bytes()[..], [&[0x81, 0xd8, 42, 0x58, 37, 0][..], &link[..]].concat()[..]);
     }
 
     #[test]
     fn the_index_denies_every_block_and_the_value_is_a_rule_for_older_releases() {
-        let ((old, _), (new, blocks)) = (ListFile::split("# old", [1; 16]), ListFile::split("# new", [2; 16]));
+        let ((old, _), (new, blocks)) =
+            (DenylistBlockFile::split("# old", [1; 16]), DenylistBlockFile::split("# new", [2; 16]));
         let index = old.index_entry() + &new.index_entry();
-        assert_eq!(ListFile::all_in(&index), [old.clone(), new.clone()]);
+        assert_eq!(DenylistBlockFile::all_in(&index), [old.clone(), new.clone()]);
         let denied: Denylist = index.parse().unwrap();
         assert!(blocks.iter().all(|block| denied.of_block(block.multihash()).is_some()));
 
         let value = new.value() + "/ipns/appended.test";
         assert_eq!(value.parse::<Denylist>().unwrap().len(), 2);
-        let layout = ListLayout::of(&value, &index).unwrap();
+        let layout = DenylistTextLayout::of(&value, &index).unwrap();
         assert_eq!((layout.before, &layout.chunks, layout.after), ("", &new.chunks, "/ipns/appended.test"));
-        assert!(ListLayout::of(&value, &old.index_entry()).is_none());
-        assert!(ListLayout::of(&(old.value() + &value), &index).is_none());
+        assert!(DenylistTextLayout::of(&value, &old.index_entry()).is_none());
+        assert!(DenylistTextLayout::of(&(old.value() + &value), &index).is_none());
     }
 }

@@ -11,10 +11,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::cluster_settings::cache::{LongDenylist, PLACEHOLDER};
-use crate::cluster_settings::list_file::{ListFile, ListLayout, appended};
+use crate::cluster_settings::list_file::{DenylistBlockFile, DenylistTextLayout, appended};
 
 /// The data that a member needs to read one version of a list.
-pub(super) struct ListLoad {
+pub(super) struct DenylistLoadInput {
     pub(super) key: String,
     /// The list's value in the catalog.
     pub(super) value: String,
@@ -23,7 +23,7 @@ pub(super) struct ListLoad {
     index: String,
 }
 
-impl ListLoad {
+impl DenylistLoadInput {
     pub(super) fn new(key: &str, value: String, index: &str) -> Self {
         let placeholder = format!("{PLACEHOLDER}{}", Multihash::of(HashCode::Sha2_256, value.as_bytes()));
         Self { key: key.to_owned(), value, placeholder, index: index.to_owned() }
@@ -40,7 +40,7 @@ impl ListLoad {
 
     /// Loads the list, or returns an error message. Reading one block may take `block_time`.
     pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
-        let layout = ListLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
+        let layout = DenylistTextLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
         let (sender, mut pages) = mpsc::channel(PAGES_MAX);
         let dir = data_dir.to_owned();
         let key = self.key.clone();
@@ -54,7 +54,7 @@ impl ListLoad {
 
 async fn send_text(
     node: &Node,
-    layout: ListLayout<'_>,
+    layout: DenylistTextLayout<'_>,
     pages: mpsc::Sender<Vec<u8>>,
     block_time: Duration,
 ) -> Result<(), String> {
@@ -65,7 +65,7 @@ async fn send_text(
         let read = timeout(block_time, node.get(chunk, Consistency::Local)).await;
         let read = read.map_err(|_| format!("has a block that wasn't read within {block_time:?}"))?;
         let block = read.map_err(|error| format!("has an unavailable block: {error}"))?.value.ok_or(DAMAGED)?;
-        let _unless_unwanted = pages.send(ListFile::text_of(&block).to_vec()).await;
+        let _unless_unwanted = pages.send(DenylistBlockFile::text_of(&block).to_vec()).await;
     }
     if !layout.after.is_empty() {
         let _unless_unwanted = pages.send(format!("\n{}", layout.after).into_bytes()).await;
@@ -73,7 +73,7 @@ async fn send_text(
     Ok(())
 }
 
-/// The key of a list's [interim rules](ListLoad::interim_rules) among the member's known values.
+/// The key of a list's [interim rules](DenylistLoadInput::interim_rules) among the member's known values.
 pub(super) fn interim_key(key: &str) -> String {
     format!("{key}:appended")
 }
@@ -87,13 +87,15 @@ const PAGE_BYTES: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::ListLoad;
-    use crate::cluster_settings::list_file::ListFile;
+    use super::DenylistLoadInput;
+    use crate::cluster_settings::list_file::DenylistBlockFile;
 
     #[test]
     fn interim_rules_outlast_a_replacement_and_are_not_repeated() {
-        let file = ListFile::split("#", [1; 16]).0.value();
-        let rules = |appended: &str, earlier| ListLoad::new("", format!("{file}{appended}"), "").interim_rules(earlier);
+        let file = DenylistBlockFile::split("#", [1; 16]).0.value();
+        let rules = |appended: &str, earlier| {
+            DenylistLoadInput::new("", format!("{file}{appended}"), "").interim_rules(earlier)
+        };
         assert_eq!(rules("", ""), "");
         assert_eq!(rules("/ipns/a.test\n/ipns/b.test", "/ipns/a.test\n"), "/ipns/a.test\n/ipns/b.test\n");
         assert_eq!(rules("/ipns/c.test", "/ipns/a.test\n"), "/ipns/a.test\n/ipns/c.test\n");

@@ -1,6 +1,6 @@
 //! The references in which members report their own settings, and whether they can use the cluster's.
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use serde::{Deserialize, Serialize};
 
 /// A member's report on one setting. The member's record is a list of these. There are no records while all members use
@@ -14,12 +14,12 @@ pub(super) struct SettingReport {
 }
 
 /// The prefix of the references with the members' setting reports. The node id follows.
-pub(super) const SETTING_REPORTS_PREFIX: &str = Reserved::MemberSettings.prefix();
+pub(super) const SETTING_REPORTS_PREFIX: &str = ReservedReferenceKind::MemberSettings.prefix();
 
 /// A reference prefix, followed by the node id. The reference exists while the member has sites to serve, but no
 /// gateway.
-pub(super) const NO_GATEWAY: &str = Reserved::NoGateway.prefix();
+pub(super) const NO_GATEWAY: &str = ReservedReferenceKind::NoGateway.prefix();
 
 /// A reference prefix, followed by the node id. The reference exists while owners have tokens, and the member needs
 /// none on loopback.
-pub(super) const OPEN_LOOPBACK: &str = Reserved::OpenLoopback.prefix();
+pub(super) const OPEN_LOOPBACK: &str = ReservedReferenceKind::OpenLoopback.prefix();

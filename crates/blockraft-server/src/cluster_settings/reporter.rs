@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_http::{ActiveDenylist, VirtualHosts};
 use blockraft_node::token::TOKENS;
 use blockraft_node::{Consistency, Node};
@@ -99,7 +99,7 @@ impl SettingsReporter {
     /// it when they create a token.
     async fn require_tokens(&self) -> Result<(), anyhow::Error> {
         let node = &self.node;
-        let name = Label::new(Reserved::TokensRequired.prefix())?;
+        let name = Label::new(ReservedReferenceKind::TokensRequired.prefix())?;
         if node.reference(name.clone(), Consistency::Local).await?.value.is_none()
             && !node.references(TOKENS.to_owned(), None, 1, Consistency::Local).await?.value.references.is_empty()
         {

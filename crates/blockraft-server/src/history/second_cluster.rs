@@ -14,12 +14,12 @@ use crate::stored_fence;
 
 /// A peer policy that delegates all decisions to another policy, and records the highest peer id.
 #[derive(Debug)]
-pub(crate) struct ObservedPolicy {
+pub(crate) struct PeerIdRecordingPolicy {
     inner: Arc<dyn IdentityPolicy>,
     highest_peer: watch::Sender<NodeId>,
 }
 
-impl ObservedPolicy {
+impl PeerIdRecordingPolicy {
     pub(crate) fn new(inner: Arc<dyn IdentityPolicy>) -> Self {
         Self { inner, highest_peer: watch::Sender::new(NodeId(0)) }
     }
@@ -29,7 +29,7 @@ impl ObservedPolicy {
     }
 }
 
-impl IdentityPolicy for ObservedPolicy {
+impl IdentityPolicy for PeerIdRecordingPolicy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         self.highest_peer.send_modify(|highest| *highest = peer.node.max(*highest));
         self.inner.admit(peer)

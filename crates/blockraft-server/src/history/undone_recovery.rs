@@ -29,7 +29,7 @@ use crate::history::former_members;
 use crate::{address_file, stored_fence};
 
 /// A running node, and the files with which it reaches its former members.
-pub(crate) struct RecoveryGuard {
+pub(crate) struct UndoneRecoveryDetector {
     pub(crate) node: Node,
     pub(crate) files: ConnectionFiles,
 }
@@ -43,7 +43,7 @@ pub(crate) struct ConnectionFiles {
     pub(crate) authority: Option<PathBuf>,
 }
 
-impl RecoveryGuard {
+impl UndoneRecoveryDetector {
     /// Asks the members that this node's own recovery has removed. Call this before the node serves clients.
     pub(crate) async fn check_at_start(&self) {
         if self.may_be_undone() {

@@ -5,13 +5,13 @@
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{ReferenceTarget, Reserved};
-use blockraft_node::internal::{KeyRecord, SETTINGS};
-use blockraft_protocol::client::dag::CollectPurpose;
+use blockraft_catalog::{ReferenceTarget, ReservedReferenceKind};
+use blockraft_node::internal::{SETTINGS, SettingHeadRecord};
+use blockraft_protocol::client::dag::GcRunMode;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{
-    AnyRequest, AuditScope, BucketOperation, DagChange, DagOperation, DumpOperation, InspectionRequest, Operation,
-    OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
+    AnyRequest, BucketOperation, CatalogAuditScope, DagChange, DagOperation, DumpOperation, InspectionRequest,
+    Operation, OwnerUpdate, PinEdit, PinOwnerAndLifetime, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 use blockraft_types::{MembershipChange, NodeId};
 
@@ -38,7 +38,7 @@ pub(crate) enum ActionTarget<'a> {
     OwnedPin(&'a Cid, Option<&'a str>, &'a str),
     Rights(&'a str, &'a OwnerUpdate),
     Name(&'a str),
-    Expiry(&'a Cid, &'a str, &'a PinTerms),
+    Expiry(&'a Cid, &'a str, &'a PinOwnerAndLifetime),
     Edit(&'a Cid, &'a str, Option<&'a str>, &'a PinEdit),
     Versions(&'a str, u8),
     Names([&'a str; 2]),
@@ -47,7 +47,7 @@ pub(crate) enum ActionTarget<'a> {
     MembersAcceptingDataLoss(&'a MembershipChange),
     /// The requested leader, if any.
     Leader(Option<NodeId>),
-    Scope(&'a AuditScope),
+    Scope(&'a CatalogAuditScope),
 }
 
 impl<'a> LoggedAction<'a> {
@@ -101,9 +101,7 @@ fn basic(operation: &Operation) -> LoggedAction<'_> {
 pub(crate) fn dag(operation: &DagOperation) -> LoggedAction<'_> {
     match operation {
         DagOperation::InSession { change, .. } => in_session(change),
-        DagOperation::Collect { purpose: CollectPurpose::Preview, .. } | DagOperation::Survey { .. } => {
-            plain("repo/survey")
-        }
+        DagOperation::Collect { purpose: GcRunMode::Preview, .. } | DagOperation::Survey { .. } => plain("repo/survey"),
         DagOperation::Collect { after, .. } | DagOperation::Sweep { after } => LoggedAction(
             "repo/gc",
             if after.is_none() { AuditPolicy::Yes } else { AuditPolicy::UnlessIdle },
@@ -164,7 +162,7 @@ fn in_session(change: &DagChange) -> LoggedAction<'_> {
 fn reference(change: &ReferenceChange) -> LoggedAction<'_> {
     if let Some(key) = change.name.strip_prefix(SETTINGS) {
         let [before, after] = [&change.expected, &change.target].map(|head| match head {
-            Some(head) => ReferenceTarget(head.clone()).record::<KeyRecord>().ok().map(|head| head.value),
+            Some(head) => ReferenceTarget(head.clone()).record::<SettingHeadRecord>().ok().map(|head| head.value),
             None => Some(None),
         });
         return match after {
@@ -175,8 +173,11 @@ fn reference(change: &ReferenceChange) -> LoggedAction<'_> {
             _ => audited("config/set", ActionTarget::Name(key)),
         };
     }
-    let audited =
-        if change.name.starts_with(Reserved::SettingPart.prefix()) { AuditPolicy::No } else { AuditPolicy::Yes };
+    let audited = if change.name.starts_with(ReservedReferenceKind::SettingPart.prefix()) {
+        AuditPolicy::No
+    } else {
+        AuditPolicy::Yes
+    };
     LoggedAction(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, ActionTarget::Reference(change))
 }
 

@@ -4,8 +4,8 @@ use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_node::internal::{RequestLog, RequestRecord};
 use blockraft_protocol::client::swarm::{SwarmFailureKind, SwarmResult};
 use blockraft_protocol::client::{
-    AnyRequest, AuditScope, BucketResult, ChangeMembersOutcome, DagResponse, DagResult, DeleteOutcome,
-    InspectionResult, LeaderTransfer, OperationResult, Refusal, Response, TransferRefusal,
+    AnyRequest, BucketResult, CatalogAuditScope, ChangeMembersOutcome, DagResponse, DagResult, DeleteOutcome,
+    InspectionResult, LeaderTransfer, LeaderTransferRefusal, OperationResult, Refusal, Response,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::MembershipChange;
@@ -15,13 +15,13 @@ use crate::native::actions::{ActionTarget, AuditPolicy, LoggedAction};
 use crate::native::references::OWN_NAMES;
 
 /// The records of a request in flight.
-pub(crate) struct RequestRecords {
+pub(crate) struct RequestLogRecords {
     pub(crate) audit: RequestRecord,
     request: RequestRecord,
     audited: AuditPolicy,
 }
 
-impl RequestRecords {
+impl RequestLogRecords {
     /// Starts the records of a request; `None` if no log records it.
     pub(crate) fn begin(client: &ClientName, request: Option<&AnyRequest>) -> Option<Self> {
         let LoggedAction(name, audited, object) = request.map_or(LoggedAction::MALFORMED, LoggedAction::of);
@@ -61,7 +61,9 @@ impl RequestRecords {
             match result {
                 InspectionResult::Failed(cause) => format!("error: {cause}"),
                 InspectionResult::Leadership(Ok(LeaderTransfer::AlreadySo(_))) => "already so".to_owned(),
-                InspectionResult::Leadership(Err(error @ TransferRefusal::NotElected(_))) => format!("error: {error}"),
+                InspectionResult::Leadership(Err(error @ LeaderTransferRefusal::NotElected(_))) => {
+                    format!("error: {error}")
+                }
                 InspectionResult::Leadership(Err(refusal)) => format!("refused: {refusal}"),
                 _ => DONE.to_owned(),
             }
@@ -203,9 +205,9 @@ fn texts(object: &ActionTarget<'_>) -> Vec<String> {
             [texts(&ActionTarget::Members(change)), vec!["accept-data-loss".to_owned()]].concat()
         }
         ActionTarget::Leader(to) => to.iter().map(|node| format!("to:{}", node.0)).collect(),
-        ActionTarget::Scope(AuditScope::Digests) => vec!["digests".to_owned()],
-        ActionTarget::Scope(AuditScope::Holds) => vec!["holds".to_owned()],
-        ActionTarget::Scope(AuditScope::AcceptCounts) => vec!["accept-counts".to_owned()],
+        ActionTarget::Scope(CatalogAuditScope::Digests) => vec!["digests".to_owned()],
+        ActionTarget::Scope(CatalogAuditScope::Holds) => vec!["holds".to_owned()],
+        ActionTarget::Scope(CatalogAuditScope::AcceptCounts) => vec!["accept-counts".to_owned()],
         ActionTarget::Scope(_) => vec!["unknown".to_owned()],
     }
 }

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::PinRoot;
-use blockraft_node::{CollectError, Consistency as NodeConsistency, ImportError};
-use blockraft_protocol::client::dag::{CollectPurpose, DagOperation, DagResult, GarbageSurvey, GcMode};
+use blockraft_node::{Consistency as NodeConsistency, GcPageError, ImportError};
+use blockraft_protocol::client::dag::{DagOperation, DagResult, GcMode, GcRunMode, UnpinnedBlockSummary};
 use blockraft_protocol::client::{DagChange, DagRequest, DagResponse, GiveUpReason, Refusal};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::{ImportId, Position, RequestId};
@@ -62,7 +62,7 @@ fn needs_administrator(operation: &DagOperation) -> bool {
         return true;
     }
     let reference = match operation {
-        DagOperation::Collect { purpose: CollectPurpose::Remove, .. } | DagOperation::Sweep { .. } => return true,
+        DagOperation::Collect { purpose: GcRunMode::Remove, .. } | DagOperation::Sweep { .. } => return true,
         DagOperation::InSession { change, .. } => match &**change {
             DagChange::ChangeReference(change) | DagChange::Publish(_, change) => change,
             DagChange::SetOwner(..) | DagChange::RemoveOwner(_) => return true,
@@ -107,16 +107,11 @@ async fn imports(served: &ServedNode) -> DagOperationOutcome {
     Ok((imports.position, DagResult::Imports(imports.value)))
 }
 
-async fn collect(
-    served: &ServedNode,
-    after: Option<Multihash>,
-    limit: u32,
-    purpose: CollectPurpose,
-) -> DagOperationOutcome {
+async fn collect(served: &ServedNode, after: Option<Multihash>, limit: u32, purpose: GcRunMode) -> DagOperationOutcome {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let collected = match purpose {
-        CollectPurpose::Preview => served.node.collectable(after, limit).await.map_err(CollectError::Read),
-        CollectPurpose::Remove => served.node.collect(after, limit).await,
+        GcRunMode::Preview => served.node.collectable(after, limit).await.map_err(GcPageError::Read),
+        GcRunMode::Remove => served.node.collect(after, limit).await,
     };
     // The client mustn't see the blocks again at another node.
     let now = served.node.count(NodeConsistency::Linearizable).await;
@@ -127,14 +122,14 @@ async fn collect(
     }
 }
 
-fn uncollected(served: &ServedNode, error: &CollectError) -> DagOperationOutcome {
+fn uncollected(served: &ServedNode, error: &GcPageError) -> DagOperationOutcome {
     match error {
         // The protocol has one response for all three.
-        CollectError::Held | CollectError::Pinning | CollectError::Suspect => {
+        GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect => {
             Ok((served.node.status().last_applied(), DagResult::HeldByImport))
         }
-        CollectError::Write(error) => Err(unwritten(served, error)),
-        CollectError::Read(error) => Err(unread(served, error)),
+        GcPageError::Write(error) => Err(unwritten(served, error)),
+        GcPageError::Read(error) => Err(unread(served, error)),
         _ => Err(Refusal::OutcomeUnknown),
     }
 }
@@ -144,7 +139,7 @@ async fn survey(served: &ServedNode, after: Option<Multihash>, limit: u32) -> Da
     let node = &served.node;
     let found = node.survey(after, limit).await.map_err(|error| unread(served, &error))?;
     let policy = node.gc_policy();
-    let survey = GarbageSurvey {
+    let survey = UnpinnedBlockSummary {
         blocks: found.unpinned.blocks,
         bytes: found.unpinned.bytes,
         old_blocks: found.old_blocks,

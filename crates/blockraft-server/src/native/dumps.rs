@@ -5,13 +5,13 @@ use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::{ADMINISTRATOR, unread};
-use crate::native::response_budget::BudgetShare;
+use crate::native::response_budget::ResponseMemoryReservation;
 use crate::native::served_node::ServedNode;
 
 pub(crate) async fn respond(
     served: &ServedNode,
     client: &ClientName,
-    share: &mut BudgetShare,
+    share: &mut ResponseMemoryReservation,
     operation: DumpOperation,
 ) -> Result<Frame, EncodeError> {
     let refuse = |refusal| Response::Refused(refusal).encode();

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 /// Results of lookups, remembered for a few seconds, and longer if the next lookup fails.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct HostCache(Arc<Mutex<BTreeMap<String, CachedLookup>>>);
+pub(crate) struct HostLookupCache(Arc<Mutex<BTreeMap<String, CachedLookup>>>);
 
 #[derive(Clone, Copy, Debug)]
 struct CachedLookup {
@@ -20,7 +20,7 @@ struct CachedLookup {
     found: Option<SocketAddr>,
 }
 
-impl HostCache {
+impl HostLookupCache {
     /// The IP address and port behind `address`, a host and a port. Waits a bounded time.
     pub(crate) async fn look_up(&self, address: &str) -> Option<SocketAddr> {
         self.look_up_with(address, |name| async { Ok(lookup_host(name).await?.next()) }).await

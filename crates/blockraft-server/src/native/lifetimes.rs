@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Cid;
 use blockraft_node::PinError;
-use blockraft_protocol::client::reference::KeptVersions;
-use blockraft_protocol::client::{DagResult, PinEdit, PinOptions, PinTerms};
+use blockraft_protocol::client::reference::VersionRetention;
+use blockraft_protocol::client::{DagResult, PinEdit, PinOptions, PinOwnerAndLifetime};
 use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
@@ -17,7 +17,7 @@ pub(crate) async fn set_expiry(
     request_id: RequestId,
     root: &Cid,
     options: &PinOptions,
-    terms: &PinTerms,
+    terms: &PinOwnerAndLifetime,
 ) -> DagOperationOutcome {
     let setting = async {
         pin_set(served, terms.owner.as_deref())?
@@ -64,7 +64,7 @@ pub(crate) async fn keep(
 
 pub(crate) async fn kept(served: &ServedNode, name: String) -> DagOperationOutcome {
     let found = served.node.retention(label(name)?).await.map_err(|error| unread(served, &error))?;
-    let mut kept = KeptVersions::default();
+    let mut kept = VersionRetention::default();
     if let Some(retention) = found.value {
         kept.asked = retention.versions;
         kept.in_force = retention.in_force();

@@ -2,9 +2,9 @@
 
 use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
-use blockraft_catalog::{self as catalog, ForeignOutcome};
+use blockraft_catalog::{self as catalog, MismatchedCommandOutcome};
 use blockraft_node::{
-    Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, NotProposedReason, Outcome,
+    Consistency as NodeConsistency, MemberChangeBlocker, MemberChangeOutcome, MembersError, NotProposedReason, Outcome,
     ReadError, ReadResponse as NodeResponse, WriteError, Written,
 };
 use blockraft_protocol::client::{
@@ -19,7 +19,7 @@ use futures::future::try_join;
 use tracing::warn;
 
 use crate::native::reads;
-use crate::native::response_budget::BudgetShare;
+use crate::native::response_budget::ResponseMemoryReservation;
 use crate::native::served_node::ServedNode;
 use crate::native::status;
 
@@ -29,7 +29,7 @@ use crate::native::status;
 pub(crate) async fn perform(
     served: &ServedNode,
     client: &ClientName,
-    share: &mut BudgetShare,
+    share: &mut ResponseMemoryReservation,
     request: Request,
 ) -> Response {
     let Request { position, operation } = request;
@@ -89,7 +89,11 @@ async fn put(served: &ServedNode, request_id: Option<RequestId>, blocks: Vec<Unv
 /// Puts blocks named without their bytes: the response confirms their presence, or names a missing block. A block
 /// counts as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for
 /// a repair.
-async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>) -> OperationOutcome {
+async fn put_names(
+    served: &ServedNode,
+    share: &mut ResponseMemoryReservation,
+    multihashes: Vec<Multihash>,
+) -> OperationOutcome {
     let lacks = |index: usize| {
         let number = u32::try_from(index).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
@@ -120,15 +124,15 @@ async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Ve
     }
 }
 
-fn members_changed(served: &ServedNode, changed: Result<MembersOutcome, MembersError>) -> OperationOutcome {
+fn members_changed(served: &ServedNode, changed: Result<MemberChangeOutcome, MembersError>) -> OperationOutcome {
     let outcome = match changed {
-        Ok(MembersOutcome::AlreadySo) => ChangeMembersOutcome::AlreadySo,
-        Ok(MembersOutcome::Changed) => ChangeMembersOutcome::Changed,
+        Ok(MemberChangeOutcome::AlreadySo) => ChangeMembersOutcome::AlreadySo,
+        Ok(MemberChangeOutcome::Changed) => ChangeMembersOutcome::Changed,
         Err(MembersError::Refused(refusal)) => ChangeMembersOutcome::Refused { refusal },
-        Err(MembersError::NotYet { reason: MembersObstacle::Leader(refusal), .. }) => {
+        Err(MembersError::NotYet { reason: MemberChangeBlocker::Leader(refusal), .. }) => {
             ChangeMembersOutcome::NotYet { refusal: Some(refusal) }
         }
-        Err(MembersError::NotYet { reason: MembersObstacle::NoLeader, .. }) => {
+        Err(MembersError::NotYet { reason: MemberChangeBlocker::NoLeader, .. }) => {
             return Err(elsewhere(served, RetryElsewhereReason::NoLeader));
         }
         // Clients of every release can decode this refusal. The client finds the reason in the members' reports.
@@ -160,7 +164,7 @@ async fn open_session(served: &ServedNode) -> OperationOutcome {
 
 async fn get(
     served: &ServedNode,
-    share: &mut BudgetShare,
+    share: &mut ResponseMemoryReservation,
     multihashes: Vec<Multihash>,
     consistency: NodeConsistency,
 ) -> OperationOutcome {
@@ -279,7 +283,7 @@ async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<V
 /// The outcomes of all writes, in the type of their command, or a refusal of the whole request.
 fn written<O>(served: &ServedNode, results: Vec<Result<Written, WriteError>>) -> Result<(Position, Vec<O>), Refusal>
 where
-    O: TryFrom<Outcome, Error = ForeignOutcome>,
+    O: TryFrom<Outcome, Error = MismatchedCommandOutcome>,
 {
     let results: Vec<Result<(O, Position), WriteError>> = results
         .into_iter()

@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, PinRoot};
 use blockraft_node::{Consistency, Owner, OwnerError, OwnerUpdate, PinError, PinOptions, PinSet, UnpinOptions};
 use blockraft_protocol::client::owner::{self as wire, OWNERS_MAX};
-use blockraft_protocol::client::{DagResult, ListedOwner, PinTerms};
+use blockraft_protocol::client::{DagResult, ListedOwner, PinOwnerAndLifetime};
 use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
@@ -21,7 +21,7 @@ pub(crate) async fn add_pin(
     request_id: RequestId,
     cid: &Cid,
     options: &PinOptions,
-    terms: &PinTerms,
+    terms: &PinOwnerAndLifetime,
 ) -> DagOperationOutcome {
     let adding = async {
         let pins = pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).dated(terms.created);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, CoveringPinsPage, PinInfo};
-use blockraft_protocol::client::dag::{CoveringPin, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinId, PinNote};
+use blockraft_protocol::client::dag::{CoveringPin, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinId, PinMetadataEntry};
 use blockraft_protocol::client::{DagResult, GiveUpReason, PinRows, PinSearch, Refusal};
 use blockraft_types::Position;
 
@@ -53,7 +53,10 @@ pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Opti
     }
     let covering = |pin: &PinInfo| CoveringPin {
         pin: named_pin(pin, &damaged),
-        notes: pin.meta().map(|(key, value)| PinNote { key: key.to_owned(), value: value.to_owned() }).collect(),
+        notes: pin
+            .meta()
+            .map(|(key, value)| PinMetadataEntry { key: key.to_owned(), value: value.to_owned() })
+            .collect(),
         progress: pin.progress,
     };
     let pins = merged.iter().map(covering).collect();

@@ -1,7 +1,7 @@
 //! Requests about named references.
 
 use blockraft_catalog as catalog;
-use blockraft_catalog::{Label, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::{PublishError, ReferenceError};
 use blockraft_protocol::client::reference::{
     ListedReference, REFERENCES_MAX, Reference, ReferenceChange, ReferenceVersion,
@@ -105,4 +105,4 @@ fn setting((ReferenceTarget(target), set): (ReferenceTarget, Position)) -> Refer
 }
 
 /// References under these names belong to blockraft itself, such as the tokens of HTTP clients.
-pub(crate) const OWN_NAMES: &str = Reserved::NAMESPACE;
+pub(crate) const OWN_NAMES: &str = ReservedReferenceKind::NAMESPACE;

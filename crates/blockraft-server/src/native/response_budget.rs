@@ -24,7 +24,7 @@ pub(crate) struct ResponseBudget {
 
 /// The memory reserved for one response; none at first.
 #[derive(Debug)]
-pub(crate) struct BudgetShare {
+pub(crate) struct ResponseMemoryReservation {
     budget: MemoryBudget,
     client: Arc<Semaphore>,
     held: Option<(OwnedSemaphorePermit, ReclaimableValue<MemoryReservation>)>,
@@ -32,7 +32,7 @@ pub(crate) struct BudgetShare {
 
 /// Other responses held the budget for too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BudgetTimeout;
+pub(crate) struct ResponseBudgetTimeout;
 
 impl ResponseBudget {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
@@ -40,7 +40,7 @@ impl ResponseBudget {
     }
 
     /// Creates an empty share of the budget for a response to `client`.
-    pub(crate) fn share(&self, client: &ClientName) -> BudgetShare {
+    pub(crate) fn share(&self, client: &ClientName) -> ResponseMemoryReservation {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
         let budget = known.unwrap_or_else(|| {
@@ -49,24 +49,24 @@ impl ResponseBudget {
             clients.insert(client.clone(), Arc::downgrade(&budget));
             budget
         });
-        BudgetShare { budget: self.budget.clone(), client: budget, held: None }
+        ResponseMemoryReservation { budget: self.budget.clone(), client: budget, held: None }
     }
 }
 
-impl BudgetShare {
+impl ResponseMemoryReservation {
     /// Reserves `bytes` in one step, and waits until they are available. Call this only on an empty share: responses
     /// that hold memory while waiting for more could deadlock.
-    pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), BudgetTimeout> {
+    pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), ResponseBudgetTimeout> {
         assert!(self.held.is_none(), "a response reserves all its memory in one call");
         let taken = timeout(WAIT_TIMEOUT, async {
             // A small budget makes each byte count several times against the client's limit.
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
             let permits = charge(bytes.saturating_mul(weight));
-            let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| BudgetTimeout)?;
+            let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| ResponseBudgetTimeout)?;
             self.held = Some((own, self.budget.reserve(bytes).await.park()));
             Ok(())
         });
-        taken.await.unwrap_or(Err(BudgetTimeout))
+        taken.await.unwrap_or(Err(ResponseBudgetTimeout))
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::Instant;
 use blockraft_node::Node;
 use blockraft_types::NodeId;
 
-use crate::native::host_cache::HostCache;
+use crate::native::host_cache::HostLookupCache;
 use crate::native::read_failures::ReadFailures;
 
 /// A node, with facts unknown to the node itself.
@@ -16,7 +16,7 @@ use crate::native::read_failures::ReadFailures;
 pub(crate) struct ServedNode {
     pub(crate) node: Node,
     pub(crate) info: Arc<NodeInfo>,
-    pub(crate) names: HostCache,
+    pub(crate) names: HostLookupCache,
     pub(crate) read_failures: Arc<ReadFailures>,
 }
 

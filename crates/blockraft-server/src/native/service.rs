@@ -13,14 +13,14 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, error};
 
-use crate::native::audit::RequestRecords;
+use crate::native::audit::RequestLogRecords;
 use crate::native::buckets;
 use crate::native::dags;
 use crate::native::dumps;
-use crate::native::host_cache::HostCache;
+use crate::native::host_cache::HostLookupCache;
 use crate::native::inspections;
 use crate::native::operations;
-use crate::native::response_budget::{BudgetShare, ResponseBudget};
+use crate::native::response_budget::{ResponseBudget, ResponseMemoryReservation};
 use crate::native::served_node::{NodeInfo, ServedNode};
 use crate::native::swarm;
 
@@ -40,7 +40,7 @@ pub struct OutgoingResponse {
     pub head: Bytes,
     /// The blocks.
     pub tail: Bytes,
-    _share: BudgetShare,
+    _share: ResponseMemoryReservation,
 }
 
 impl Service {
@@ -49,7 +49,7 @@ impl Service {
     pub fn new(node: Node, info: NodeInfo) -> Self {
         let budget = Arc::new(ResponseBudget::new(node.memory_budget().clone()));
         let served =
-            ServedNode { node, info: Arc::new(info), names: HostCache::default(), read_failures: Arc::default() };
+            ServedNode { node, info: Arc::new(info), names: HostLookupCache::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
         Self { served, requests, is_finishing: Arc::default(), budget }
     }
@@ -107,7 +107,7 @@ impl Service {
         let served = &self.served;
         let _received = served.node.memory_budget().charge(tail.len());
         let request = AnyRequest::decode_parts(head, tail);
-        let records = RequestRecords::begin(client, request.as_ref().ok());
+        let records = RequestLogRecords::begin(client, request.as_ref().ok());
         let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
@@ -134,7 +134,7 @@ impl Service {
 }
 
 impl OutgoingResponse {
-    fn of(frame: Result<Frame, EncodeError>, share: BudgetShare) -> Self {
+    fn of(frame: Result<Frame, EncodeError>, share: ResponseMemoryReservation) -> Self {
         let (head, tail) = match frame {
             Ok(frame) => frame.into_parts(),
             Err(error) => {

@@ -10,7 +10,7 @@ use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadE
 use blockraft_protocol::client::swarm::{
     ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult,
 };
-use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
+use blockraft_protocol::client::{GiveUpReason, PinOwnerAndLifetime, Refusal, Response};
 use blockraft_transport_quic::ClientName;
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{EncodeError, Frame};
@@ -33,7 +33,7 @@ pub(crate) async fn respond(
     let outcome = match operation {
         _ if is_forbidden => Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         SwarmOperation::OrderFetch { root, options, origins } => {
-            request_fetch(served, &root, &options, &origins, &PinTerms::default()).await
+            request_fetch(served, &root, &options, &origins, &PinOwnerAndLifetime::default()).await
         }
         SwarmOperation::OrderFetchWith { root, options, origins, terms } => {
             request_fetch(served, &root, &options, &origins, &terms).await
@@ -75,7 +75,7 @@ async fn request_fetch(
     root: &Cid,
     options: &PinOptions,
     origins: &[String],
-    terms: &PinTerms,
+    terms: &PinOwnerAndLifetime,
 ) -> Result<PositionedResult, Refusal> {
     let ordering = async {
         let request = FetchRequest::default().with_origins(&served.node, origins)?;

@@ -20,7 +20,7 @@ use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_protocol::client::{
     BlockPresence, Consistency, GetResult, GiveUpReason, GroupStatus, Operation, OperationResult, PutOutcome,
-    PutProgress, PutProgressRequest, QuorumReserve, Refusal, Request, Response,
+    PutProgress, PutProgressRequest, QuorumSafetyMargin, Refusal, Request, Response,
 };
 use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
 use blockraft_transport::{Network, Peer, Transport};
@@ -241,7 +241,7 @@ async fn a_leader_knows_what_its_members_lack_and_a_single_node_has_nobody_in_re
     result_of(put(&service, &[Block::hash(HashCode::Blake3, vec![1; 5_000])]).await);
     let told = async || Some(group(&service).await).filter(|group| group.reserve.is_some());
     let group = settle::settle("the reserve is known", settle::TEST_TIMEOUT, told).await;
-    assert_eq!(group.reserve, Some(QuorumReserve::Impossible));
+    assert_eq!(group.reserve, Some(QuorumSafetyMargin::Impossible));
     assert_eq!(group.members[0].payload_lag_bytes, Some(0));
 }
 

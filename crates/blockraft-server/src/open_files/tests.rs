@@ -11,12 +11,12 @@ use blockraft_transport::{Network, Peer};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
-use super::OpenFiles;
+use super::OpenFileLimits;
 
 #[test]
 fn a_quarter_of_any_usable_limit_at_least_is_left_for_sockets_and_reads() {
     for granted in [128, 256, 1_024, 4_096, 1 << 20, u64::MAX] {
-        let OpenFiles { segments, database } = OpenFiles::divide(granted);
+        let OpenFileLimits { segments, database } = OpenFileLimits::divide(granted);
         let kept = (segments + 3 * database) as u64;
         assert!(segments > 0 && kept <= granted / 4 * 3, "{kept} of {granted}");
     }
@@ -64,7 +64,7 @@ async fn live_twice(directory: &Path) {
 }
 
 async fn start(directory: &Path, boot: u64) -> Node {
-    let files = OpenFiles::claim();
+    let files = OpenFileLimits::claim();
     let node = NodeId(1);
     let incarnation = Incarnation::from_bytes([1; 16]);
     let boot = BootNonce(boot);

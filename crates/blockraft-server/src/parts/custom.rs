@@ -78,11 +78,11 @@ impl TransportContext {
 }
 
 /// Opens a part.
-pub(crate) type PartOpener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, OpenFailed>> + Send>;
+pub(crate) type PartOpener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, CustomPartOpenError>> + Send>;
 
 #[derive(Debug, Error)]
 #[error("opening the custom {part}")]
-pub(crate) struct OpenFailed {
+pub(crate) struct CustomPartOpenError {
     part: &'static str,
     source: PartError,
 }
@@ -93,12 +93,12 @@ pub(crate) struct CustomStores {
     pub(crate) log: Option<PartOpener<StoreContext, Box<dyn LogStore>>>,
     pub(crate) blocks: Option<PartOpener<StoreContext, Arc<dyn BlockStore>>>,
     pub(crate) table: Option<PartOpener<StoreContext, Arc<dyn Table>>>,
-    pub(crate) rebuild: RebuildTiming,
+    pub(crate) rebuild: CatalogRebuildTiming,
 }
 
 /// When a marked catalog is rebuilt.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum RebuildTiming {
+pub(crate) enum CatalogRebuildTiming {
     #[default]
     AtStart,
     /// When the other members can spare this node. For a program that restarts its server.
@@ -107,7 +107,7 @@ pub(crate) enum RebuildTiming {
 
 /// The parts that a program replaces.
 #[derive(Default)]
-pub(crate) struct CustomParts {
+pub(crate) struct CustomNodeComponents {
     pub(crate) stores: CustomStores,
     pub(crate) transport: Option<PartOpener<TransportContext, Arc<dyn Transport>>>,
     pub(crate) bucket_opener: Option<Arc<dyn BucketOpener>>,
@@ -123,6 +123,8 @@ where
     F: Future<Output = Result<T, PartError>> + Send + 'static,
 {
     Box::new(move |context| {
-        open(context).map(move |opened| opened.map(erase).map_err(|source| OpenFailed { part, source })).boxed()
+        open(context)
+            .map(move |opened| opened.map(erase).map_err(|source| CustomPartOpenError { part, source }))
+            .boxed()
     })
 }

@@ -14,7 +14,7 @@ use std::sync::{Arc, Weak};
 use anyhow::{anyhow, ensure};
 use async_trait::async_trait;
 use blockraft_blocks_segment::SegmentStore;
-use blockraft_node::{FileCheck, Node};
+use blockraft_node::{DeletedFileCheck, Node};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -103,7 +103,7 @@ impl FileWatch {
 }
 
 #[async_trait]
-impl FileCheck for FileWatch {
+impl DeletedFileCheck for FileWatch {
     async fn check(&self) -> Result<(), String> {
         let in_words = |error: anyhow::Error| format!("{error:#}");
         self.find_stores().await.map_err(in_words)?;

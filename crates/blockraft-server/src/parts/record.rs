@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::data_dir::DataDir;
 use crate::durable_file;
-use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::file_access::is_absent;
 
 /// The contents of the file. Without custom stores there is no file.

@@ -15,14 +15,14 @@ use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::NodeConfig;
 use blockraft_node_core::member::lost_tail;
-use blockraft_table_rocksdb::{DatabaseHealth, WatchedTable};
+use blockraft_table_rocksdb::{DatabaseHealth, HealthTrackingTable};
 use tracing::warn;
 
 use crate::data_dir::{DataDir, is_empty_directory};
-use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
+use crate::error::{CatalogDamage, ErrorKind, ResultErrorKindExt, ServerError, blocking};
 use crate::file_access::{is_absent, is_directory, is_present};
-use crate::open_files::OpenFiles;
-use crate::parts::custom::{CustomStores, PartOpener, RebuildTiming, StoreContext};
+use crate::open_files::OpenFileLimits;
+use crate::parts::custom::{CatalogRebuildTiming, CustomStores, PartOpener, StoreContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::record::CustomStoresRecord;
 use crate::rebuild::{membership_file, previous_stores, replacement};
@@ -78,7 +78,7 @@ impl OpenedStores {
         let record = blocking(move || CustomStoresRecord::settle(&locked, replaced)).await?;
         let was_used = record.as_ref().is_some_and(|record| record.used);
         let opening = StoreOpener { directory, is_new: !was_used };
-        let files = OpenFiles::claim();
+        let files = OpenFileLimits::claim();
 
         let (table, log, catalog_health) = if log.is_none() && table.is_none() {
             let locked = Arc::clone(directory);
@@ -140,11 +140,11 @@ type TableAndLog = (Arc<dyn Table>, Box<dyn LogStore>);
 /// Opens the default table and log, and replaces a damaged catalog where that is safe.
 fn open_or_rebuild(
     directory: &DataDir,
-    files: OpenFiles,
+    files: OpenFileLimits,
     limits: StoreLimits,
     config: &NodeConfig,
     health: &Arc<DatabaseHealth>,
-    rebuild: RebuildTiming,
+    rebuild: CatalogRebuildTiming,
 ) -> Result<TableAndLog, anyhow::Error> {
     let open = || open_watched(directory, files, limits, config, health);
     if is_present(&health.marker())? && fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
@@ -161,7 +161,7 @@ fn open_or_rebuild(
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
             opened => return opened,
         }
-    } else if rebuild == RebuildTiming::InTurn
+    } else if rebuild == CatalogRebuildTiming::InTurn
         && replacement::may_wait(directory, health)
         && let Ok((table, log)) = open()
         && replacement::defer(directory, config, health, &*log)?
@@ -183,7 +183,7 @@ fn seems_unmounted(dir: &Path) -> bool {
 /// Opens the default table and log, and reports damage of the catalog to `health`.
 fn open_watched(
     directory: &DataDir,
-    files: OpenFiles,
+    files: OpenFileLimits,
     limits: StoreLimits,
     config: &NodeConfig,
     health: &Arc<DatabaseHealth>,
@@ -197,7 +197,7 @@ fn open_watched(
         }
         _ => {}
     })?;
-    let table: Arc<dyn Table> = Arc::new(WatchedTable::new(table, Arc::clone(health)));
+    let table: Arc<dyn Table> = Arc::new(HealthTrackingTable::new(table, Arc::clone(health)));
     let log = open_log(directory, files, config, &table)?;
     let applied = match Catalog::open(Arc::clone(&table), config.group, replacement::beginning(config).chain) {
         Ok(catalog) => catalog.state().position,
@@ -214,7 +214,11 @@ fn open_watched(
     Ok((table, log))
 }
 
-fn open_table(directory: &DataDir, files: OpenFiles, limits: StoreLimits) -> Result<Arc<dyn Table>, anyhow::Error> {
+fn open_table(
+    directory: &DataDir,
+    files: OpenFileLimits,
+    limits: StoreLimits,
+) -> Result<Arc<dyn Table>, anyhow::Error> {
     let files = u32::try_from(files.database).unwrap_or(u32::MAX);
     let options = RocksTableOptions { cache_bytes: limits.cache_bytes_each(), ..RocksTableOptions::default() };
     let table = RocksTable::open_bounded(&directory.catalog(), &options, files);
@@ -223,7 +227,7 @@ fn open_table(directory: &DataDir, files: OpenFiles, limits: StoreLimits) -> Res
 
 fn open_log(
     directory: &DataDir,
-    files: OpenFiles,
+    files: OpenFileLimits,
     config: &NodeConfig,
     table: &Arc<dyn Table>,
 ) -> Result<Box<dyn LogStore>, anyhow::Error> {
@@ -238,7 +242,7 @@ fn open_log(
 /// Opens the default block store. `report` gets the store, and its damage.
 fn open_blocks(
     directory: &DataDir,
-    files: OpenFiles,
+    files: OpenFileLimits,
     limits: StoreLimits,
     report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {

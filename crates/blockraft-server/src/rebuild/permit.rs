@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
@@ -76,7 +76,7 @@ fn can_spare(node: &Node, index: LogIndex) -> bool {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::Rebuild.prefix()).expect("the name fits into a label")
+    Label::new(ReservedReferenceKind::Rebuild.prefix()).expect("the name fits into a label")
 }
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);

@@ -22,7 +22,7 @@ use tracing::warn;
 use crate::data_dir::DataDir;
 use crate::error::CatalogDamage;
 use crate::file_access::{is_absent, is_present};
-use crate::open_files::OpenFiles;
+use crate::open_files::OpenFileLimits;
 use crate::rebuild::membership_file;
 use crate::rebuild::previous_stores::{self, aside};
 use crate::{address_file, durable_file, recover};
@@ -99,7 +99,7 @@ pub(crate) fn defer(
 /// Replaces the catalog, and returns whether it did. Without a source for the contents, catalog and log stay unchanged.
 pub(crate) fn replace(
     directory: &DataDir,
-    files: OpenFiles,
+    files: OpenFileLimits,
     config: &NodeConfig,
     health: &DatabaseHealth,
 ) -> Result<bool, anyhow::Error> {

@@ -205,7 +205,7 @@ impl SettingKeys {
 
     /// The names of the fields.
     pub(super) fn names() -> &'static [&'static str] {
-        let mut names = FieldNames(&[]);
+        let mut names = FieldNameCollector(&[]);
         drop(Self::deserialize(&mut names));
         names.0
     }
@@ -238,9 +238,9 @@ fn lossy<S: Serializer>(path: &Option<PathBuf>, to: S) -> Result<S::Ok, S::Error
 }
 
 /// A deserializer that records the field names that a struct asks for, and supplies no values.
-struct FieldNames(&'static [&'static str]);
+struct FieldNameCollector(&'static [&'static str]);
 
-impl<'de> Deserializer<'de> for &mut FieldNames {
+impl<'de> Deserializer<'de> for &mut FieldNameCollector {
     type Error = toml::de::Error;
 
     fn deserialize_struct<V: Visitor<'de>>(

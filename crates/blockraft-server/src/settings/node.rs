@@ -109,7 +109,8 @@ impl Settings {
         let tick_ms = DriverConfig::default().tick.as_millis() as u32;
         let core = Options::default();
         let log = CompactionPolicy::default();
-        let catch_up = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
+        let catch_up =
+            blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
         Self {
             listen: keys.listen,
             block_bytes_max: take(&mut keys.block_bytes_max, BlockLimits::default().block_bytes_max().into()),
@@ -167,7 +168,7 @@ impl Settings {
             let tick_ms = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX).max(1);
             let exchange = config
                 .exchange
-                .get_or_insert_with(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms));
+                .get_or_insert_with(|| blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(tick_ms));
             exchange.snapshot_tick_bytes_max = found.saturating_mul(tick_ms.into()) / 1_000;
         }
         config.driver.replica.core = self.times(config.driver.tick)?;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_catalog_rocksdb::RocksTableOptions;
 use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, HttpConfig, TrustedProxy, VirtualHosts};
-use blockraft_node::{ColdPolicy, GcMode, GcPolicy, ScrubPolicy};
+use blockraft_node::{GcMode, GcPolicy, ScrubPolicy, TieringPolicy};
 
 use crate::settings::forms::HttpEndpoint;
 use crate::settings::keys::{GcSetting, InvalidSetting, SettingKeys, or_default, seconds_or};
@@ -74,7 +74,7 @@ pub(crate) struct ServiceSettings {
     /// How often and how fast the node hashes its blocks.
     pub(crate) scrub: ScrubPolicy,
     /// The space limit for local blocks, and the policy for tiered storage.
-    pub(crate) cold: ColdPolicy,
+    pub(crate) cold: TieringPolicy,
     /// What the node does on the IPFS network, if anything.
     pub(crate) swarm: Option<SwarmSettings>,
 }
@@ -164,7 +164,7 @@ impl ServiceSettings {
             transfer_memory_bytes: keys.transfer_memory_bytes.replace(transfer_bytes),
             gc: gc(keys, GcPolicy::default()),
             scrub: scrub(keys),
-            cold: cold(keys, ColdPolicy::default()),
+            cold: cold(keys, TieringPolicy::default()),
             swarm,
         })
     }
@@ -219,7 +219,7 @@ fn scrub(keys: &mut SettingKeys) -> ScrubPolicy {
     policy
 }
 
-pub(super) fn cold(keys: &mut SettingKeys, mut policy: ColdPolicy) -> ColdPolicy {
+pub(super) fn cold(keys: &mut SettingKeys, mut policy: TieringPolicy) -> TieringPolicy {
     policy.local_bytes = keys.local_bytes.or(policy.local_bytes);
     policy.pack_delay = seconds_or(&mut keys.bucket_pack_delay_seconds, policy.pack_delay);
     policy.checkpoint_interval = seconds_or(&mut keys.bucket_checkpoint_interval_seconds, policy.checkpoint_interval);

@@ -7,7 +7,7 @@ use blockraft_catalog::settings_records::PIN_EXPIRY_PAUSED;
 use blockraft_http::VirtualHosts;
 use blockraft_input::value;
 use blockraft_node::swarm::SharingPolicy;
-use blockraft_node::{ColdPolicy, GcPolicy};
+use blockraft_node::{GcPolicy, TieringPolicy};
 use toml::Table;
 
 use crate::input_rules;
@@ -28,7 +28,7 @@ pub(crate) struct EffectiveSettings {
     /// `None` without a swarm.
     pub(crate) sharing: Option<SharingPolicy>,
     pub(crate) gc: GcPolicy,
-    pub(crate) cold: ColdPolicy,
+    pub(crate) cold: TieringPolicy,
 }
 
 impl EffectiveSettings {

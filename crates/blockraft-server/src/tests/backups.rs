@@ -10,20 +10,20 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::ReferenceTarget;
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
 use blockraft_node::{BlockRecord, Consistency, Node};
-use blockraft_objects::MemoryObjects;
+use blockraft_objects::MemoryObjectStore;
 use blockraft_types::ClusterId;
 use futures::future::join_all;
 use tokio::time::{Instant, interval};
 
 use crate::Server;
-use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupSource, ErrorSource, Repository, SourcePage};
-use crate::backup::{ClusterSource, RestoreOptions, restore};
+use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupSource, BackupSourcePage, ErrorSource, Repository};
+use crate::backup::{ClusterBackupSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
 
 /// Changes the cluster behind the first page of the first dump.
 struct Disturbed {
-    source: ClusterSource,
+    source: ClusterBackupSource,
     /// The node of the dump comes first.
     servers: Vec<Server>,
     stops_node: bool,
@@ -36,7 +36,7 @@ impl BackupSource for Disturbed {
         self.source.cluster()
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
+    async fn page(&mut self, number: u64) -> Result<BackupSourcePage, ErrorSource> {
         self.dumps += usize::from(number == 0);
         if (self.dumps, number) == (1, 1) {
             let node = self.servers[1].node();
@@ -97,9 +97,9 @@ async fn back_up_and_restore(stops_node: bool) {
     let client = Client::connect(config).await.unwrap();
     assert_eq!(client.status_all().await.len(), 3);
 
-    let repository = Repository::new(Arc::new(MemoryObjects::new()));
+    let repository = Repository::new(Arc::new(MemoryObjectStore::new()));
     let mut disturbed =
-        Disturbed { source: ClusterSource::new(client.clone(), formed.cluster), servers, stops_node, dumps: 0 };
+        Disturbed { source: ClusterBackupSource::new(client.clone(), formed.cluster), servers, stops_node, dumps: 0 };
     let backup = repository.create(&mut disturbed).await.unwrap().backup;
     let Disturbed { source, servers, .. } = disturbed;
     let expected = if stops_node { rows(servers[0].node()).await } else { before };
@@ -112,7 +112,7 @@ async fn back_up_and_restore(stops_node: bool) {
         .change_reference(ReferenceChange { name: BOOTSTRAP_ID_REFERENCE.into(), expected: drawn, target: None })
         .await
         .unwrap();
-    let next = repository.create(&mut ClusterSource::new(client, formed.cluster)).await.unwrap().backup;
+    let next = repository.create(&mut ClusterBackupSource::new(client, formed.cluster)).await.unwrap().backup;
     assert_eq!(next.formation, Some(backup.time));
     assert!(join_all(servers.into_iter().map(Server::shutdown)).await.iter().all(Result::is_ok));
 

@@ -5,8 +5,8 @@ use core::time::Duration;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use blockraft_node::{BucketOpener, BucketOperation, ColdPolicy};
-use blockraft_objects::{MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_node::{BucketOpener, BucketOperation, TieringPolicy};
+use blockraft_objects::{MemoryObjectStore, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 
@@ -16,7 +16,7 @@ use super::stored_cluster::{stop, until};
 /// Fails the first two puts of chunks.
 #[derive(Clone, Debug, Default)]
 struct Watched {
-    objects: MemoryObjects,
+    objects: MemoryObjectStore,
     seen: Arc<Mutex<Seen>>,
 }
 
@@ -68,7 +68,7 @@ async fn a_full_checkpoint_outlasts_failed_puts_and_a_cluster_at_rest_writes_not
     let dir = tempfile::tempdir().unwrap();
     let bucket = Watched::default();
     let server = builder(dir.path()).bucket_opener(Arc::new(bucket.clone())).create_if_missing().start().await.unwrap();
-    let mut policy = ColdPolicy::default();
+    let mut policy = TieringPolicy::default();
     (policy.beat, policy.pack_delay) = (Duration::from_millis(1), Duration::ZERO);
     policy.point_interval = Duration::ZERO;
     policy.checkpoint_interval = Duration::ZERO;

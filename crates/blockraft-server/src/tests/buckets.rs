@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
-use blockraft_node::{AuditScope, BucketOpener, BucketOperation, ColdPolicy, Consistency};
-use blockraft_objects::{MemoryObjects, ObjectError, ObjectStore};
+use blockraft_node::{BucketOpener, BucketOperation, CatalogAuditScope, Consistency, TieringPolicy};
+use blockraft_objects::{MemoryObjectStore, ObjectError, ObjectStore};
 use futures::StreamExt;
 
 use super::stored_cluster::{StoredCluster, files, stop, until};
@@ -27,7 +27,7 @@ pub(super) fn blocks(bytes: Range<u8>) -> Vec<Block> {
 
 /// Makes the node pack, evict and remove at once.
 pub(super) fn hurry(server: &Server) {
-    let mut policy = ColdPolicy::default();
+    let mut policy = TieringPolicy::default();
     (policy.local_bytes, policy.beat, policy.checkpoints_kept) = (Some(1 << 20), Duration::from_millis(5), 1);
     policy.pack_delay = Duration::ZERO;
     policy.removal_delay = Duration::ZERO;
@@ -85,7 +85,7 @@ async fn local_bytes_bounds_the_segment_files() {
 }
 
 #[derive(Debug)]
-struct InMemory(MemoryObjects);
+struct InMemory(MemoryObjectStore);
 
 #[async_trait]
 impl BucketOpener for InMemory {
@@ -98,7 +98,7 @@ impl BucketOpener for InMemory {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_brings_its_own_opener() {
     let dir = tempfile::tempdir().unwrap();
-    let objects = MemoryObjects::new();
+    let objects = MemoryObjectStore::new();
     let builder = builder(dir.path()).create_if_missing().set("bucket_pack_delay_seconds", 0);
     let server = builder.bucket_opener(Arc::new(InMemory(objects.clone()))).start().await.unwrap();
     attach(&server, Path::new("memory:")).await;
@@ -155,7 +155,7 @@ async fn a_purge_waits_until_a_suspect_catalog_has_passed_a_comparison() {
     node.bucket(BucketOperation::Purge).await.unwrap();
     until(|| format!("{:?}", node.bucket_status()).contains("catalogs differ")).await;
     assert!(has_pack());
-    node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
+    node.begin_catalog_audit(CatalogAuditScope::Digests).await.unwrap();
     until(|| !has_pack()).await;
     stop([server]).await;
 }

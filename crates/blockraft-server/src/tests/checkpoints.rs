@@ -11,7 +11,7 @@ use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{BucketOpener, BucketOperation, BucketPhase, Consistency};
-use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
+use blockraft_objects::{FaultyObjectStore, MemoryObjectStore, ObjectError, ObjectStore};
 use blockraft_objects_s3::S3Settings;
 use futures::TryStreamExt;
 use tempfile::TempDir;
@@ -198,7 +198,10 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
         ..original.with_bucket()
     };
     let refused = original.restore("first", taking(60)).await.unwrap_err();
-    assert!(matches!(refused.find_cause(), Some(blockraft_node_core::tiering::ColdError::InUse { .. })), "{refused:?}");
+    assert!(
+        matches!(refused.find_cause(), Some(blockraft_node_core::tiering::TieringError::InUse { .. })),
+        "{refused:?}"
+    );
     checkpoint(&living).await;
     stop([living]).await;
 
@@ -293,17 +296,17 @@ impl BucketOpener for Opened {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_restore_keeps_its_packs_and_leaves_a_prefix_that_another_attempt_has_completed() {
     let original = Original::destroyed(Vec::new()).await;
-    let memory = MemoryObjects::new();
+    let memory = MemoryObjectStore::new();
     let keys = async || memory.list("").map_ok(|object| object.key).try_collect::<Vec<_>>().await.unwrap();
     let through = |store: Arc<dyn ObjectStore>| RestoreOptions {
         bucket: Some("memory:".to_owned()),
         bucket_opener: Some(Arc::new(Opened(store))),
         ..RestoreOptions::default()
     };
-    let counted = FaultyObjects::new(Arc::new(MemoryObjects::new()));
+    let counted = FaultyObjectStore::new(Arc::new(MemoryObjectStore::new()));
     original.restore("whole", through(Arc::new(counted.clone()))).await.unwrap();
     let interrupt = async |name: &str| {
-        let faulty = FaultyObjects::new(Arc::new(memory.clone()));
+        let faulty = FaultyObjectStore::new(Arc::new(memory.clone()));
         faulty.cut_at(counted.requests() - 1, name == "completed");
         original.restore(name, through(Arc::new(faulty))).await.unwrap_err();
     };
@@ -316,7 +319,7 @@ async fn a_repeated_restore_keeps_its_packs_and_leaves_a_prefix_that_another_att
     assert!(abandoned.iter().all(|key| kept.contains(key)));
 
     interrupt("new").await;
-    let again = FaultyObjects::new(Arc::new(memory.clone()));
+    let again = FaultyObjectStore::new(Arc::new(memory.clone()));
     let options = through(Arc::new(again.clone()));
     let restored = original.restore("new", options.clone()).await.unwrap();
     assert_eq!((restored.abandoned_prefix, again.bytes_put()), (None, 0));
@@ -379,7 +382,7 @@ async fn a_lost_bucket_is_replaced_by_an_outdated_mirror_or_an_empty_bucket() {
     let original = Original::destroyed(Vec::new()).await;
     let start = async || {
         let server = builder(&original.path("new")).start().await.unwrap();
-        let mut policy = blockraft_node::ColdPolicy::default();
+        let mut policy = blockraft_node::TieringPolicy::default();
         (policy.beat, policy.local_bytes) = (Duration::from_millis(5), Some(1 << 30));
         server.node().set_cold_policy(policy);
         server

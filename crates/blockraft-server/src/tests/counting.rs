@@ -7,8 +7,8 @@ use blockraft_blocks::internal::StoreHooks;
 use blockraft_blocks::{BlockStore, Multihash, ReadError};
 use blockraft_catalog::Table;
 use blockraft_log::{
-    Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, PersistError, ResetError,
-    WriteTotals,
+    Anchor, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, LogWriteBatch, PersistError,
+    ResetError, WriteTotals,
 };
 use blockraft_table::table::{self, KeyRange, Pair, View, WriteBatch};
 use blockraft_types::{GroupId, LogIndex, PersistReceipt};
@@ -95,7 +95,7 @@ impl<T: LogStore> LogStore for Counting<T> {
     fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
         self.0.load(group)
     }
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         self.1.add(Work::LogEntries, batches.iter().map(|batch| batch.entries.len()).sum());
         self.0.persist(batches)
     }

@@ -8,7 +8,7 @@ use blockraft_client::ClientConfig;
 use blockraft_node::Consistency;
 use blockraft_types::NodeId;
 
-use crate::bootstrap::inquiry::{InquiryResponse, ask};
+use crate::bootstrap::inquiry::{BootstrapInquiryResponse, ask};
 use crate::location::lasting_address;
 use crate::tests::settle::{WATCHDOG, eventually, settle};
 use crate::{ClusterPlan, ClusterSecret, Server, admit};
@@ -60,7 +60,7 @@ impl Pair {
         second
     }
 
-    async fn response_of(&self, member: usize) -> InquiryResponse {
+    async fn response_of(&self, member: usize) -> BootstrapInquiryResponse {
         let credentials = self.secret.admin().expect("issued");
         let address = self.addresses[member].into();
         settle("an answer", WATCHDOG, async || ask(&address, &credentials, self.secret.cluster()).await.ok()).await
@@ -69,7 +69,8 @@ impl Pair {
     /// Starts `a`, and waits until it says that it won't bootstrap.
     async fn assert_no_bootstrap(&self, plan: ClusterPlan) {
         let vetoed = settle("a veto", WATCHDOG, async || {
-            matches!(self.response_of(0).await, InquiryResponse::Empty(empty) if empty.veto.is_some()).then_some(())
+            matches!(self.response_of(0).await, BootstrapInquiryResponse::Empty(empty) if empty.veto.is_some())
+                .then_some(())
         });
         let has_started = tokio::select! {
             _ = self.start(plan) => true,

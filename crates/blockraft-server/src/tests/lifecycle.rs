@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_client::{Client, ClientConfig, NodeId, StopVerdict};
+use blockraft_client::{CanStopDecision, Client, ClientConfig, NodeId};
 use blockraft_node::token::TokenScope;
 use blockraft_types::Role;
 use futures::TryStreamExt;
@@ -97,7 +97,7 @@ async fn a_program_manages_tokens_and_asks_before_a_stop() {
     for existed in [true, false] {
         assert_eq!(http_tokens::remove(&client, &name).await.expect("answered"), existed);
     }
-    assert_eq!(client.can_stop(NodeId(1), Duration::from_secs(20)).await.verdict, StopVerdict::TooFewVoters);
+    assert_eq!(client.can_stop(NodeId(1), Duration::from_secs(20)).await.verdict, CanStopDecision::TooFewVoters);
     server.shutdown().await.expect("stopped");
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_client::{Client, ClientConfig};
-use blockraft_objects::MemoryObjects;
+use blockraft_objects::MemoryObjectStore;
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_types::Position;
 use futures::future::join_all;
@@ -17,7 +17,7 @@ use super::buckets::{attach, blocks, builder, checkpoint, hurry, put};
 use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
 use crate::Server;
-use crate::backup::ClusterSource;
+use crate::backup::ClusterBackupSource;
 use crate::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks, Repository, VerifyDepth};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
@@ -52,8 +52,8 @@ async fn back_up(dir: &Path, seconds: u64) -> Result<CreatedBackup, BackupError>
     let mut config = ClientConfig::load(&dir.join("client")).unwrap();
     config.options.request_time_max = Duration::from_secs(seconds);
     let cluster = config.cluster;
-    let mut source = ClusterSource::new(Client::connect_within(config, WATCHDOG).await.unwrap(), cluster);
-    Repository::new(Arc::new(MemoryObjects::new())).create_with(&mut source, OnMissingBlocks::GoOn).await
+    let mut source = ClusterBackupSource::new(Client::connect_within(config, WATCHDOG).await.unwrap(), cluster);
+    Repository::new(Arc::new(MemoryObjectStore::new())).create_with(&mut source, OnMissingBlocks::GoOn).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +100,7 @@ async fn the_blocks_of_a_missing_pack_are_lost_but_not_those_of_an_unmounted_buc
 async fn checkpoints_go_on_without_a_lost_block_and_the_last_whole_one_stays() {
     let [home, bucket] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let server = cluster(home.path(), 1).await.remove(0);
-    let mut policy = blockraft_node::ColdPolicy::default();
+    let mut policy = blockraft_node::TieringPolicy::default();
     (policy.beat, policy.checkpoints_kept, policy.pack_delay) = (Duration::from_millis(5), 1, Duration::from_hours(1));
     server.node().set_cold_policy(policy);
     attach(&server, bucket.path()).await;

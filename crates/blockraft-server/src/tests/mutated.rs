@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep};
-use crate::bootstrap::inquiry::InquiryResponse;
+use crate::bootstrap::inquiry::BootstrapInquiryResponse;
 use crate::bucket::key_file::KeyFile;
 use crate::data_dir::NodeFile;
 use crate::renewal_token::RenewalToken;
@@ -76,7 +76,7 @@ fn mutated_inquiry_responses_format_a_member_only_under_its_own_incarnation() {
     ];
     let own = Incarnation::from_bytes([0x11; 16]);
     check_parser(&samples, |bytes| {
-        let Ok(response) = toml::from_slice::<InquiryResponse>(bytes) else { return false };
+        let Ok(response) = toml::from_slice::<BootstrapInquiryResponse>(bytes) else { return false };
         let round = [("b".to_owned(), Ok(response))].into();
         if let BootstrapStep::Format(identity, addresses) = BootstrapDecider::new(&plan, own).decide(&round) {
             assert_eq!((identity.incarnation, &addresses[&identity.node]), (own, &plan.address));

@@ -4,7 +4,7 @@ use std::fs;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::settings_records::{DENYLIST_PIN, PART_BYTES, PARTS};
-use blockraft_client::{Client, CollectPurpose, Consistency, UnpinExtents, UnpinOptions};
+use blockraft_client::{Client, Consistency, GcRunMode, UnpinExtentFilter, UnpinOptions};
 
 use crate::Server;
 use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
@@ -23,7 +23,7 @@ fn large(rule: &str) -> String {
 /// Deletes the blocks of the only list, and returns their hashes.
 async fn lose_list_blocks(server: &Server, client: &Client) -> Vec<Multihash> {
     let blocks = server.node().list(None, 10, blockraft_node::Consistency::Linearizable).await.unwrap().value.entries;
-    let options = UnpinOptions::new(UnpinExtents::Both).named(DENYLIST_PIN);
+    let options = UnpinOptions::new(UnpinExtentFilter::Both).named(DENYLIST_PIN);
     for (multihash, _) in &blocks {
         client.pin_set().remove(&Cid::v1(Codec::DAG_CBOR, *multihash), &options).await.unwrap();
     }
@@ -77,9 +77,9 @@ async fn a_list_file_is_hidden_and_survives_unpinning_gc_and_a_damaged_local_cop
     for (multihash, _) in blocks {
         let cid = Cid::v1(Codec::DAG_CBOR, multihash);
         assert_eq!(status(&server, &format!("/ipfs/{cid}?format=raw")).await, 410);
-        assert_eq!(client.pin_set().remove(&cid, &UnpinOptions::new(UnpinExtents::Both)).await.unwrap(), None);
+        assert_eq!(client.pin_set().remove(&cid, &UnpinOptions::new(UnpinExtentFilter::Both)).await.unwrap(), None);
     }
-    assert_eq!(client.collect(None, CollectPurpose::Remove).await.unwrap().blocks, 0);
+    assert_eq!(client.collect(None, GcRunMode::Remove).await.unwrap().blocks, 0);
     server.shutdown().await.unwrap();
 
     fs::write(init::single_node_data_dir(&dir.path().join("data")).join("cluster-denylist"), "# cut off").unwrap();

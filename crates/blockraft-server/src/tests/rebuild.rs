@@ -10,7 +10,7 @@ use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_log::LogStore;
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_node::{Consistency, NewMember};
-use blockraft_node_core::payloads::status::SweepStatus;
+use blockraft_node_core::payloads::status::OrphanSweepStatus;
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation, NodeId};
 use futures::future::join_all;
@@ -33,7 +33,7 @@ async fn filled(nodes: &[u64], settings: &[(&str, u64)]) -> StoredCluster {
 
 async fn assert_heals(cluster: &StoredCluster, server: Server, peers: Vec<Server>) {
     timeout(TEST_TIMEOUT, cluster.healed(&server)).await.expect("healed in time");
-    until(|| server.node().status().exchange.sweep == SweepStatus::Done).await;
+    until(|| server.node().status().exchange.sweep == OrphanSweepStatus::Done).await;
     stop(peers).await;
     assert!(serves_all(&server).await);
     stop([server]).await;
@@ -66,7 +66,7 @@ async fn a_rebuild_outlasts_restarts_without_a_vote_and_keeps_the_blocks() {
         let status = third.node().status();
         assert_eq!(status.driver.core.lost_tail.map(|lost| lost.term), Some(before.hard_state.term));
         assert!(before.hard_state.term < status.term() && aside(&dir).join("IDENTITY").exists());
-        until(|| third.node().status().exchange.sweep == SweepStatus::Running).await;
+        until(|| third.node().status().exchange.sweep == OrphanSweepStatus::Running).await;
         assert_eq!(third.node().status().exchange.staged_blocks, 0, "blocks count as orphans");
         assert!(request_rebuild(&dir).unwrap_err().to_string().contains("in use"));
         stop([third]).await;

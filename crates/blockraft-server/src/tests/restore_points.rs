@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use blockraft_node::{AuditScope, BucketOperation, ColdPolicy};
+use blockraft_node::{BucketOperation, CatalogAuditScope, TieringPolicy};
 use blockraft_objects_s3::{S3Settings, Target};
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ use crate::tests::settle::WATCHDOG;
 
 /// Only restore points keep old packs.
 fn tune(server: &Server) {
-    let mut policy = ColdPolicy::default();
+    let mut policy = TieringPolicy::default();
     (policy.beat, policy.checkpoints_kept, policy.small_catalog_bytes) = (Duration::from_millis(5), 1, 0);
     policy.removal_delay = Duration::ZERO;
     policy.restore_period = Some(Duration::from_hours(1));
@@ -156,7 +156,7 @@ fn intact_dumps(prefix: &Path) -> usize {
 async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_chunks() {
     let home = tempfile::tempdir().unwrap();
     let (server, prefix) = with_increment(home.path()).await;
-    let (node, mut policy) = (server.node(), ColdPolicy::default());
+    let (node, mut policy) = (server.node(), TieringPolicy::default());
     (policy.beat, policy.small_catalog_bytes) = (Duration::from_millis(5), 0);
     node.set_cold_policy(policy);
     until(|| intact_dumps(&prefix) >= 2).await;
@@ -170,7 +170,7 @@ async fn two_independent_dumps_outlast_increments_a_purge_and_the_loss_of_all_ch
     until(|| wanted <= node.bucket_status().purge_done && intact_dumps(&prefix) >= 2).await;
 
     fs::rename(prefix.join("catalogs"), home.path().join("lost")).unwrap();
-    node.begin_catalog_audit(AuditScope::Digests).await.unwrap();
+    node.begin_catalog_audit(CatalogAuditScope::Digests).await.unwrap();
     until(|| intact_dumps(&prefix) >= 2).await;
     stop([server]).await;
 }

@@ -14,9 +14,9 @@ use blockraft_catalog::MemoryTable;
 use blockraft_http::{HttpConfig, Server};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{
-    BucketOpener, BucketOperation, ColdPolicy, Consistency, Identity, Node, NodeConfig, Parts, ScrubPolicy,
+    BucketOpener, BucketOperation, Consistency, Identity, Node, NodeConfig, Parts, ScrubPolicy, TieringPolicy,
 };
-use blockraft_node_core::payloads::status::SweepStatus;
+use blockraft_node_core::payloads::status::OrphanSweepStatus;
 use blockraft_transport::{Network, Peer};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use futures::FutureExt;
@@ -30,7 +30,7 @@ use super::settle::{WATCHDOG, settle};
 use super::stored_cluster::until;
 use crate::backup::repository::Repository;
 use crate::backup::{BucketTakeover, RestoreOptions, restore_through};
-use crate::bucket::opener::DefaultOpener;
+use crate::bucket::opener::DefaultBucketOpener;
 
 /// Per block: lookups, their bytes, table writes, block reads and log entries.
 const BUDGETS: [(&str, PerBlock); 7] = [
@@ -150,7 +150,7 @@ async fn take_over(original: Running, counters: &Counters) {
     let home = tempfile::tempdir().unwrap();
     let node = &original.node;
     let address = bucket.path().display().to_string();
-    let (opener, mut policy) = (DefaultOpener::new(home.path()), ColdPolicy::default());
+    let (opener, mut policy) = (DefaultBucketOpener::new(home.path()), TieringPolicy::default());
     (policy.beat, policy.pack_delay) = (Duration::from_millis(10), Duration::ZERO);
     node.set_cold_policy(policy);
     node.set_bucket_opener(Arc::new(opener.clone()));
@@ -194,7 +194,10 @@ impl Stores {
         config.limits.inline_bytes_max = inline_bytes_max;
         config.limits.request_timeout = TIMEOUT;
         // Garbage collection frees the space at once, at both sizes.
-        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10)).deleted_blocks_max = 0;
+        config
+            .exchange
+            .insert(blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(10))
+            .deleted_blocks_max = 0;
         self.blocks.reopen();
         let parts = Parts {
             log: Box::new(self.counters.wrap(self.log.open())),
@@ -207,7 +210,7 @@ impl Stores {
         scrub.period = None;
         node.set_scrub_policy(scrub);
         settle("all copies", WATCHDOG, async || (!node.health().await.lacks_copies).then_some(())).await;
-        until(|| node.is_leader() && node.status().exchange.sweep == SweepStatus::Done).await;
+        until(|| node.is_leader() && node.status().exchange.sweep == OrphanSweepStatus::Done).await;
         let mut http = HttpConfig::new("1.2.3");
         http.api = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
         http.gateway = None;

@@ -14,7 +14,7 @@ use crate::bitswap::peer::{BitswapPeer, StreamRequest};
 use crate::bitswap::requester::send_wants;
 use crate::bitswap::responder::WantResponder;
 use crate::counters::SwarmCounters;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 use crate::tasks::SwarmTasks;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct PeerRegistration {
 }
 
 impl BitswapExchange {
-    pub(crate) fn new(share: SharePolicy, counters: &Arc<SwarmCounters>, tasks: SwarmTasks) -> Arc<Self> {
+    pub(crate) fn new(share: BlockSharingPolicy, counters: &Arc<SwarmCounters>, tasks: SwarmTasks) -> Arc<Self> {
         let responder = WantResponder::new(share, Arc::clone(counters));
         let inbox = BitswapInbox::new(Arc::clone(counters));
         Arc::new(Self { peers: watch::Sender::default(), responder, inbox, tasks })

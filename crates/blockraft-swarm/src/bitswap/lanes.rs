@@ -18,7 +18,7 @@ use crate::bitswap::peer::BitswapPeer;
 use crate::bitswap::shared_budget::crowded;
 
 #[derive(Debug)]
-pub(crate) struct SendLanes {
+pub(crate) struct BitswapSendLanes {
     budget: MemoryBudget,
     lane_bytes: usize,
     quick: Arc<Semaphore>,
@@ -32,7 +32,7 @@ pub(crate) struct SendPermit {
     _reservation: ReclaimableValue<MemoryReservation>,
 }
 
-impl SendLanes {
+impl BitswapSendLanes {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
         // The size is odd so that blocks of the usual sizes always leave a byte free. A lane then has no permits only
         // if a message is waiting for it.

@@ -19,7 +19,7 @@ use crate::bitswap::message::Wantlist;
 /// A peer's wants, keyed by the bytes of their CIDs. A want stays until its response is sent, so that a cancel is
 /// honoured until the last moment.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct PeerWantLedger {
     state: Mutex<LedgerState>,
     changed: Notify,
 }
@@ -44,7 +44,7 @@ pub(crate) struct Want {
     misses: u32,
 }
 
-impl Ledger {
+impl PeerWantLedger {
     /// Wants beyond [`WANTS_MAX`] are dropped, as in Kubo and Helia.
     pub(crate) fn update(&self, Wantlist { mut entries, is_full }: Wantlist) {
         entries.sort_by_key(|entry| (!entry.cancels, Reverse(entry.priority)));

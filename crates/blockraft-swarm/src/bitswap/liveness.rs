@@ -22,7 +22,7 @@ pub(crate) struct SenderLiveness {
 }
 
 /// Counts a message as arriving, until the value is dropped.
-pub(crate) struct ArrivalGuard<'a>(&'a SenderLiveness);
+pub(crate) struct MessageArrivalGuard<'a>(&'a SenderLiveness);
 
 impl Default for SenderLiveness {
     fn default() -> Self {
@@ -31,9 +31,9 @@ impl Default for SenderLiveness {
 }
 
 impl SenderLiveness {
-    pub(crate) fn arrival(&self) -> ArrivalGuard<'_> {
+    pub(crate) fn arrival(&self) -> MessageArrivalGuard<'_> {
         self.arriving.fetch_add(1, Ordering::Relaxed);
-        ArrivalGuard(self)
+        MessageArrivalGuard(self)
     }
 
     /// Whether messages are arriving or arrived recently, so that a ping may be queued behind them.
@@ -79,7 +79,7 @@ impl SenderLiveness {
     }
 }
 
-impl Drop for ArrivalGuard<'_> {
+impl Drop for MessageArrivalGuard<'_> {
     fn drop(&mut self) {
         self.0.arriving.fetch_sub(1, Ordering::Relaxed);
     }

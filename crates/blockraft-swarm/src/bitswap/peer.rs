@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::ledger::Ledger;
+use crate::bitswap::ledger::PeerWantLedger;
 use crate::bitswap::liveness::SenderLiveness;
 use crate::bitswap::message::MESSAGE_BYTES_MAX;
 use crate::bitswap::wants::OutgoingWants;
@@ -39,7 +39,7 @@ pub(crate) struct BitswapPeer {
     /// Cancelled with the end of the last connection.
     pub(crate) gone: CancellationToken,
     pub(crate) wants: OutgoingWants,
-    pub(crate) ledger: Ledger,
+    pub(crate) ledger: PeerWantLedger,
     pub(crate) liveness: SenderLiveness,
     /// Limits this node's concurrent want-have requests, of which fetches that find nothing may use all.
     pub(crate) presences: Semaphore,
@@ -71,7 +71,7 @@ impl BitswapPeer {
             connections: Mutex::default(),
             gone: CancellationToken::new(),
             wants: OutgoingWants::default(),
-            ledger: Ledger::default(),
+            ledger: PeerWantLedger::default(),
             liveness: SenderLiveness::default(),
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),

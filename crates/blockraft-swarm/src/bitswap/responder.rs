@@ -12,19 +12,19 @@ use tokio::task::coop::consume_budget;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
-use crate::bitswap::lanes::{SendLanes, SendPermit};
+use crate::bitswap::lanes::{BitswapSendLanes, SendPermit};
 use crate::bitswap::ledger::Want;
 use crate::bitswap::message::{BitswapMessage, BlockPayload, BlockPresence};
 use crate::bitswap::outbound_stream::OutboundStream;
 use crate::bitswap::peer::BitswapPeer;
 use crate::counters::SwarmCounters;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 
 #[derive(Debug)]
 pub(crate) struct WantResponder {
-    share: SharePolicy,
+    share: BlockSharingPolicy,
     counters: Arc<SwarmCounters>,
-    lanes: SendLanes,
+    lanes: BitswapSendLanes,
 }
 
 /// A want that was looked up.
@@ -55,8 +55,8 @@ struct OutgoingMessage {
 }
 
 impl WantResponder {
-    pub(crate) fn new(share: SharePolicy, counters: Arc<SwarmCounters>) -> Self {
-        let lanes = SendLanes::new(share.node.memory_budget().clone());
+    pub(crate) fn new(share: BlockSharingPolicy, counters: Arc<SwarmCounters>) -> Self {
+        let lanes = BitswapSendLanes::new(share.node.memory_budget().clone());
         Self { share, counters, lanes }
     }
 

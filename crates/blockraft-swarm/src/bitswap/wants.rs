@@ -64,7 +64,7 @@ pub(crate) struct ReceivedBlock {
 }
 
 /// A want. Dropping the value before the reply cancels the want.
-pub(crate) struct WantTicket<'a> {
+pub(crate) struct PendingWantGuard<'a> {
     wants: &'a OutgoingWants,
     cid: Cid,
     id: u64,
@@ -72,7 +72,7 @@ pub(crate) struct WantTicket<'a> {
 
 impl OutgoingWants {
     /// The receiver fails if the want can't be sent.
-    pub(crate) fn add(&self, cid: &Cid, wanted: WantType) -> (WantTicket<'_>, oneshot::Receiver<WantReply>) {
+    pub(crate) fn add(&self, cid: &Cid, wanted: WantType) -> (PendingWantGuard<'_>, oneshot::Receiver<WantReply>) {
         let (reply, replied) = oneshot::channel();
         let mut state = self.state.lock();
         state.next_id += 1;
@@ -82,7 +82,7 @@ impl OutgoingWants {
             state.unsent.push(cid.clone());
         }
         self.changed.notify_one();
-        (WantTicket { wants: self, cid: cid.clone(), id }, replied)
+        (PendingWantGuard { wants: self, cid: cid.clone(), id }, replied)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -152,7 +152,7 @@ impl OutgoingWants {
     }
 }
 
-impl WantTicket<'_> {
+impl PendingWantGuard<'_> {
     /// Sends the want again when the peer has responded to much later ones. Kubo forgets a want whose response it
     /// couldn't send, and a peer that serves other fetches never hits the silence timeout.
     pub(crate) async fn remind(&self) -> Infallible {
@@ -168,7 +168,7 @@ impl WantTicket<'_> {
     }
 }
 
-impl Drop for WantTicket<'_> {
+impl Drop for PendingWantGuard<'_> {
     fn drop(&mut self) {
         let mut state = self.wants.state.lock();
         let Some(name) = self.cid.multihash() else { return };

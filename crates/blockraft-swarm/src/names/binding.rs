@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
 use blockraft_node::{ClusterTime, Consistency, Node, ReferenceError};
@@ -29,7 +29,7 @@ pub(crate) struct NameBinding {
 
 /// A binding, and the log index of the last change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct IndexedBinding {
+pub(crate) struct IndexedNameBinding {
     pub(crate) binding: NameBinding,
     index: u64,
 }
@@ -42,7 +42,7 @@ pub(crate) struct CurrentNameValue {
     pub(crate) sequence: u64,
 }
 
-impl IndexedBinding {
+impl IndexedNameBinding {
     pub(crate) async fn read(node: &Node, name: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
         let found = node.reference(label(name), consistency).await.map_err(|error| Failed.from_error(&error))?;
         Ok(found.value.as_ref().and_then(Self::of))
@@ -141,7 +141,7 @@ fn label(name: PeerId) -> Label {
     Label::new(format!("{PREFIX}{name}")).expect("a peer id is much shorter than a label may be")
 }
 
-const PREFIX: &str = Reserved::IpnsName.prefix();
+const PREFIX: &str = ReservedReferenceKind::IpnsName.prefix();
 
 /// The longest name of a bound reference. The binding's numeric fields take the rest of the catalog record.
 pub(crate) const REFERENCE_BYTES_MAX: usize = 100;

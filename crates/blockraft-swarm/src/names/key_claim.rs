@@ -5,7 +5,7 @@
 //! was claimed in between. Any member that reads a claim first copies it into the key's record, so a member that
 //! crashes after its claim blocks nobody.
 
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -105,7 +105,8 @@ async fn read(node: &Node, consistency: Consistency) -> Result<Option<ReferenceT
 }
 
 fn label() -> Label {
-    Label::new(format!("{}claim", Reserved::IpnsKey.prefix())).expect("the label is within the length limit")
+    Label::new(format!("{}claim", ReservedReferenceKind::IpnsKey.prefix()))
+        .expect("the label is within the length limit")
 }
 
 /// An attempt fails only if another member's claim succeeds.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, Reference, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -46,7 +46,7 @@ impl KeyRecord {
         node: &Node,
         consistency: Consistency,
     ) -> Result<BTreeMap<PeerId, StoredKeyRecord>, SwarmError> {
-        references_by_id(node, Reserved::IpnsKey.prefix(), consistency, StoredKeyRecord::of).await
+        references_by_id(node, ReservedReferenceKind::IpnsKey.prefix(), consistency, StoredKeyRecord::of).await
     }
 
     /// Makes this the key's record. Afterwards, this node's catalog has it.
@@ -92,7 +92,8 @@ impl StoredKeyRecord {
 }
 
 fn label(id: PeerId) -> Label {
-    Label::new(format!("{}{id}", Reserved::IpnsKey.prefix())).expect("a peer id is much shorter than a label may be")
+    Label::new(format!("{}{id}", ReservedReferenceKind::IpnsKey.prefix()))
+        .expect("a peer id is much shorter than a label may be")
 }
 
 const ATTEMPTS_MAX: usize = 8;

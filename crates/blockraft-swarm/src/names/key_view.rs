@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::internal::{KeyReport, MissingKey};
+use blockraft_node::internal::{IpnsKeyReport, MissingKey};
 use libp2p::PeerId;
 
 use crate::address::ipns_name;
@@ -10,14 +10,14 @@ use crate::names::key_record::{KeyRecord, StoredKeyRecord};
 use crate::names::keys::OWN;
 
 #[derive(Debug)]
-pub(crate) struct KeyView {
+pub(crate) struct IpnsKeyView {
     /// The readable key files by name, `self` included.
     pub(crate) files: BTreeMap<String, PeerId>,
     pub(crate) records: BTreeMap<PeerId, StoredKeyRecord>,
     pub(crate) published: BTreeSet<PeerId>,
 }
 
-impl KeyView {
+impl IpnsKeyView {
     pub(crate) fn record(&self, id: &PeerId) -> Option<&KeyRecord> {
         self.records.get(id).map(|stored| &stored.record)
     }
@@ -80,9 +80,9 @@ impl KeyView {
         self.lacking().into_iter().find(is_damaged).map(ipns_name)
     }
 
-    pub(crate) fn report(&self) -> KeyReport {
-        let lacking = self.lacking().into_iter().take(KeyReport::LACKING_MAX);
-        KeyReport::Lacks(lacking.map(|id| MissingKey::new(ipns_name(id), self.published.contains(&id))).collect())
+    pub(crate) fn report(&self) -> IpnsKeyReport {
+        let lacking = self.lacking().into_iter().take(IpnsKeyReport::LACKING_MAX);
+        IpnsKeyReport::Lacks(lacking.map(|id| MissingKey::new(ipns_name(id), self.published.contains(&id))).collect())
     }
 
     /// A name that several live records have.

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Off, Unreachable};
 use blockraft_node::swarm::{Publishing, SwarmError, SwarmKey};
 use blockraft_node::{Consistency, Node};
@@ -19,18 +19,18 @@ use tracing::info;
 
 use crate::address::ipns_name;
 use crate::counters::SwarmCounters;
-use crate::names::binding::{CurrentNameValue, IndexedBinding, NameBinding, REFERENCE_BYTES_MAX};
+use crate::names::binding::{CurrentNameValue, IndexedNameBinding, NameBinding, REFERENCE_BYTES_MAX};
 use crate::names::keys::{KeyStore, OWN};
 use crate::names::record::{IpnsRecord, SignedRecord};
-use crate::names::replication::KeyReplication;
-use crate::names::routing::RecordRouting;
+use crate::names::replication::IpnsKeyReplication;
+use crate::names::routing::IpnsRecordRouting;
 
 #[derive(Clone, Debug)]
 pub(crate) struct NamePublisher {
     pub(crate) node: Node,
-    pub(crate) routings: Arc<[RecordRouting]>,
+    pub(crate) routings: Arc<[IpnsRecordRouting]>,
     pub(crate) keys: Arc<KeyStore>,
-    pub(crate) replication: Arc<KeyReplication>,
+    pub(crate) replication: Arc<IpnsKeyReplication>,
     pub(crate) counters: Arc<SwarmCounters>,
 }
 
@@ -45,7 +45,7 @@ struct PublishAttempt {
 }
 
 impl PublishAttempt {
-    fn end(&mut self, routing: &RecordRouting, renewal: Duration, outcome: Result<(), ()>) {
+    fn end(&mut self, routing: &IpnsRecordRouting, renewal: Duration, outcome: Result<(), ()>) {
         let (pause, failures) = match outcome {
             Ok(()) => (renewal, 0),
             Err(()) => (renewal.min(routing.failure_pause(self.failures)), self.failures.saturating_add(1)),
@@ -63,14 +63,14 @@ impl NamePublisher {
 
     /// Describes a key that was just stored or renamed.
     pub(crate) async fn stored(&self, name: &str, id: PeerId) -> Result<SwarmKey, SwarmError> {
-        let bound = IndexedBinding::read(&self.node, id, Consistency::Local).await?;
+        let bound = IndexedNameBinding::read(&self.node, id, Consistency::Local).await?;
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
     /// Lists this node's keys, and also the keys that it lacks, which are listed without a name.
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let view = self.replication.current_view().await?;
-        let bound = IndexedBinding::all(&self.node, Consistency::Local).await?;
+        let bound = IndexedNameBinding::all(&self.node, Consistency::Local).await?;
         // Listing a file that is about to be deleted would let a client copy the key back.
         let deleted = view.deleted();
         let held = view.files.iter().filter(|(name, _)| deleted.iter().all(|(file, _)| file != *name));
@@ -88,7 +88,7 @@ impl NamePublisher {
         if self.routings.is_empty() && !options.allows_offline {
             return Err(Off.because(NO_ROUTING));
         }
-        if reference.len() > REFERENCE_BYTES_MAX || Reserved::covers(reference) {
+        if reference.len() > REFERENCE_BYTES_MAX || ReservedReferenceKind::covers(reference) {
             let rule = format!("at most {REFERENCE_BYTES_MAX} bytes, and must not begin with blockraft/");
             return Err(Invalid.because(format!("the name of a published reference must have {rule}")));
         }
@@ -149,7 +149,7 @@ impl NamePublisher {
     ) -> Result<Option<NameBinding>, SwarmError> {
         for _ in 0..ATTEMPTS_MAX {
             let before =
-                IndexedBinding::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
+                IndexedNameBinding::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
             let after = new(before.as_ref());
             if after == before || NameBinding::change(&self.node, id, before.as_ref(), after.as_ref()).await? {
                 return Ok(before);
@@ -159,7 +159,7 @@ impl NamePublisher {
     }
 
     /// Puts the name's record, above any record that is there.
-    async fn sign_and_put(&self, key: &Keypair, routing: &RecordRouting) -> Result<(), SwarmError> {
+    async fn sign_and_put(&self, key: &Keypair, routing: &IpnsRecordRouting) -> Result<(), SwarmError> {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
             let Some((binding, current)) = self.current(id).await? else { return Ok(()) };
@@ -172,9 +172,11 @@ impl NamePublisher {
             // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
             let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
-                RecordRouting::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
+                IpnsRecordRouting::Dht(_) => {
+                    found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence)
+                }
                 // A router may respond from a cache, and an earlier record of this sequence proves no renewal.
-                RecordRouting::Router(_) => {
+                IpnsRecordRouting::Router(_) => {
                     put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end)
                 }
             };
@@ -203,7 +205,7 @@ impl NamePublisher {
     }
 
     async fn current(&self, id: PeerId) -> Result<Option<(NameBinding, CurrentNameValue)>, SwarmError> {
-        let Some(bound) = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await? else {
+        let Some(bound) = IndexedNameBinding::read(&self.node, id, Consistency::Linearizable).await? else {
             return Ok(None);
         };
         let current = bound.current(&self.node).await?;
@@ -217,7 +219,7 @@ impl NamePublisher {
         join_all(loops).await;
     }
 
-    async fn follow(&self, number: usize, routing: &RecordRouting) {
+    async fn follow(&self, number: usize, routing: &IpnsRecordRouting) {
         let subject = |id| format!("{} {number}", ipns_name(id));
         let mut attempts = HashMap::<PeerId, PublishAttempt>::new();
         let mut running = JoinSet::new();
@@ -234,7 +236,7 @@ impl NamePublisher {
                 }
                 _ = looks.tick() => {}
             }
-            let Ok(all) = IndexedBinding::all(&self.node, Consistency::Local).await else { continue };
+            let Ok(all) = IndexedNameBinding::all(&self.node, Consistency::Local).await else { continue };
             for (id, _) in attempts.extract_if(|id, attempt| !all.contains_key(id) && attempt.due.is_some()) {
                 self.counters.note(&subject(id), None);
             }
@@ -286,7 +288,7 @@ impl NamePublisher {
         self,
         key: Keypair,
         binding: NameBinding,
-        routing: RecordRouting,
+        routing: IpnsRecordRouting,
         subject: String,
     ) -> (PeerId, Duration, Result<(), ()>) {
         let id = key.public().to_peer_id();

@@ -41,7 +41,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_input::shell::ShellCommand;
-use blockraft_node::internal::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, PrivateKey};
+use blockraft_node::internal::{IpnsKeyProblems, KeyRequest, KeyRequestSender, KeyResponse, PrivateKey};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid};
 use blockraft_node::{Consistency, Node};
@@ -54,15 +54,15 @@ use tracing::{info, warn};
 
 use crate::address::{ipns_name, parse_id};
 use crate::counters::SwarmCounters;
-use crate::names::binding::IndexedBinding;
+use crate::names::binding::IndexedNameBinding;
 use crate::names::key_claim::KeyClaim;
 use crate::names::key_format::decode;
 use crate::names::key_record::KeyRecord;
-use crate::names::key_view::{KeyView, interim_name, second_name};
+use crate::names::key_view::{IpnsKeyView, interim_name, second_name};
 use crate::names::keys::{KeyStore, OWN, generate_key, name_taken, not_own};
 
 #[derive(Debug)]
-pub(crate) struct KeyReplication {
+pub(crate) struct IpnsKeyReplication {
     node: Node,
     keys: Arc<KeyStore>,
     counters: Arc<SwarmCounters>,
@@ -71,7 +71,7 @@ pub(crate) struct KeyReplication {
 }
 
 /// The changes that clients ask for.
-impl KeyReplication {
+impl IpnsKeyReplication {
     pub(crate) fn new(node: Node, keys: Arc<KeyStore>, counters: Arc<SwarmCounters>) -> Self {
         Self { node, keys, counters, lock: Mutex::new(()) }
     }
@@ -214,7 +214,7 @@ impl KeyReplication {
     }
 
     /// The latest records, and the files after they have followed those as far as the disk allows.
-    pub(crate) async fn current_view(&self) -> Result<KeyView, SwarmError> {
+    pub(crate) async fn current_view(&self) -> Result<IpnsKeyView, SwarmError> {
         let _lock = self.lock.lock().await;
         let view = self.view(Consistency::Linearizable).await?;
         Ok(self.update_files(Consistency::Local).await.unwrap_or(view))
@@ -236,18 +236,18 @@ impl KeyReplication {
         let _lock = self.lock.lock().await;
         // A directory that can't be read holds no intact copy.
         let files = self.keys.with(KeyStore::ids).await.unwrap_or_default();
-        if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| KeyView { files, ..view }) {
+        if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| IpnsKeyView { files, ..view }) {
             self.report_view(&view).await;
         }
     }
 
     /// The caller holds the lock.
-    async fn report_view(&self, view: &KeyView) {
+    async fn report_view(&self, view: &IpnsKeyView) {
         let mut damaged = None;
         if !view.lacking().is_empty() {
             damaged = view.damaged(&self.keys.with(KeyStore::file_names).await.unwrap_or_default());
         }
-        self.node.report_keys(view.report(), KeyProblems { conflict: view.conflict(), damaged });
+        self.node.report_keys(view.report(), IpnsKeyProblems { conflict: view.conflict(), damaged });
     }
 
     /// Tells the other members to catch up. Returns whether a majority of the voters then has the key.
@@ -278,7 +278,7 @@ impl KeyReplication {
     }
 
     /// Refuses a name that this node couldn't give to the file of the key `id`, or that a missing key has.
-    async fn check_free(&self, view: &KeyView, name: &str, id: PeerId) -> Result<(), SwarmError> {
+    async fn check_free(&self, view: &IpnsKeyView, name: &str, id: PeerId) -> Result<(), SwarmError> {
         let owned = name.to_owned();
         self.keys.with(move |keys| keys.check_free(&owned)).await?;
         let Some(other) = view.lacking_named(name).filter(|_| view.record(&id) != Some(&KeyRecord::live(name))) else {
@@ -295,9 +295,9 @@ impl KeyReplication {
 }
 
 /// The background task.
-impl KeyReplication {
+impl IpnsKeyReplication {
     /// Keeps the files up to date, and responds to the other members.
-    pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyCaller, KeyRequest)>) {
+    pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyRequestSender, KeyRequest)>) {
         let requests = stream::unfold(requests, |mut requests| async { Some((requests.recv().await?, requests)) });
         let serving =
             requests.for_each_concurrent(REQUESTS_MAX, |(caller, request)| self.serve(caller, request)).boxed();
@@ -318,7 +318,7 @@ impl KeyReplication {
         join(serving, syncing).await;
     }
 
-    async fn serve(&self, caller: KeyCaller, request: KeyRequest) {
+    async fn serve(&self, caller: KeyRequestSender, request: KeyRequest) {
         let response = match request {
             KeyRequest::Fetch(ids) => KeyResponse::Keys(self.export(&ids).await.unwrap_or_default()),
             KeyRequest::Sync(id) => {
@@ -359,7 +359,7 @@ impl KeyReplication {
     }
 
     /// Deletes and renames files as the records say, and returns the result. The caller holds the lock.
-    async fn update_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+    async fn update_files(&self, consistency: Consistency) -> Result<IpnsKeyView, SwarmError> {
         KeyClaim::finish(&self.node, consistency).await?;
         let mut view = self.view(consistency).await?;
         if view.deleted().is_empty() && view.misnamed().is_empty() {
@@ -391,7 +391,7 @@ impl KeyReplication {
     }
 
     /// Needs no lock and no current view, since each change expects the record that the view has.
-    async fn update_records(&self, view: &KeyView) -> Result<(), SwarmError> {
+    async fn update_records(&self, view: &IpnsKeyView) -> Result<(), SwarmError> {
         for (id, record) in view.unrecorded(&format!("self-of-node-{}", self.node.status().identity.node)) {
             KeyRecord::change(&self.node, id, view.record(&id), Some(&record)).await?;
             // The next request for the key must find the record in this node's catalog.
@@ -404,7 +404,7 @@ impl KeyReplication {
     }
 
     /// Asks all other members for the keys that this node lacks. A key that can't be stored doesn't stop the others.
-    async fn fetch(&self, view: &KeyView) -> Result<(), SwarmError> {
+    async fn fetch(&self, view: &IpnsKeyView) -> Result<(), SwarmError> {
         let mut lacking = view.lacking();
         lacking.retain(|id| view.record(id).is_some_and(|record| !record.is_deleted));
         let own = self.node.status().identity.node;
@@ -465,16 +465,16 @@ impl KeyReplication {
         self.keys.with(store).await
     }
 
-    async fn view(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+    async fn view(&self, consistency: Consistency) -> Result<IpnsKeyView, SwarmError> {
         let view = self.view_without_files(consistency).await?;
-        Ok(KeyView { files: self.keys.with(KeyStore::ids).await?, ..view })
+        Ok(IpnsKeyView { files: self.keys.with(KeyStore::ids).await?, ..view })
     }
 
-    async fn view_without_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
+    async fn view_without_files(&self, consistency: Consistency) -> Result<IpnsKeyView, SwarmError> {
         let records = KeyRecord::all(&self.node, consistency).await?;
         // At least as new as the records.
-        let published = IndexedBinding::all(&self.node, Consistency::Local).await?.into_keys().collect();
-        Ok(KeyView { files: BTreeMap::new(), records, published })
+        let published = IndexedNameBinding::all(&self.node, Consistency::Local).await?.into_keys().collect();
+        Ok(IpnsKeyView { files: BTreeMap::new(), records, published })
     }
 }
 

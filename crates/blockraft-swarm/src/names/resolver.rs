@@ -24,30 +24,30 @@ use tokio::time::{Instant, timeout};
 
 use crate::address::{ipns_name, parse_id};
 use crate::dns::DnsResolver;
-use crate::names::binding::IndexedBinding;
+use crate::names::binding::IndexedNameBinding;
 use crate::names::publisher::NamePublisher;
 use crate::names::record::SignedRecord;
-use crate::names::routing::{RecordRouting, best_of};
+use crate::names::routing::{IpnsRecordRouting, best_of};
 use crate::names::signer::RecordSigner;
 
 #[derive(Debug)]
 pub(crate) struct NameResolver {
     node: Node,
-    routings: Arc<[RecordRouting]>,
+    routings: Arc<[IpnsRecordRouting]>,
     signer: RecordSigner,
     /// `None` without DNSLink.
     dns: Option<DnsResolver>,
     /// The records of foreign names, each with the end of the TTL.
     cache: Mutex<HashMap<PeerId, (SignedRecord, Instant)>>,
     /// The running lookups, whose result all readers of the name share.
-    running: Mutex<HashMap<(PeerId, LookupScope), Weak<SharedLookup>>>,
+    running: Mutex<HashMap<(PeerId, NameLookupScope), Weak<SharedLookup>>>,
     key_lookups: Semaphore,
     /// Separate permits for DNSLink lookups, so that an unresponsive router or DHT can't block them.
     domain_lookups: Semaphore,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum LookupScope {
+enum NameLookupScope {
     Dht,
     All,
 }
@@ -72,13 +72,13 @@ impl NameResolver {
         let consistency =
             if self.node.current_leader().is_some() { Consistency::default() } else { Consistency::Local };
         let mut own = None;
-        if let Some(bound) = IndexedBinding::read(&self.node, id, consistency).await? {
+        if let Some(bound) = IndexedNameBinding::read(&self.node, id, consistency).await? {
             let current = bound.current(&self.node).await?;
             own = self.signer.sign(id, bound.binding, current, self.node.cluster_time()).await?;
         }
         let (ttl, signed) = match own {
             Some(signed) => (signed.record.ttl_left(), signed),
-            None => self.look_up(id, true, LookupScope::Dht).await?,
+            None => self.look_up(id, true, NameLookupScope::Dht).await?,
         };
         Ok((ResolvedIpnsName::new(signed.record.value, ttl), signed.bytes))
     }
@@ -103,7 +103,7 @@ impl NameResolver {
 
     async fn of_key(&self, id: PeerId, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         let consistency = if may_be_cached { Consistency::default() } else { Consistency::Linearizable };
-        if let Some(bound) = IndexedBinding::read(&self.node, id, consistency).await? {
+        if let Some(bound) = IndexedNameBinding::read(&self.node, id, consistency).await? {
             return Ok(ResolvedIpnsName::new(bound.current(&self.node).await?.value, bound.binding.ttl()));
         }
         if self.routings.is_empty() {
@@ -111,11 +111,11 @@ impl NameResolver {
                 "names published elsewhere resolve only with swarm_bootstrap or swarm_routers in blockraft.toml",
             ));
         }
-        let (ttl, signed) = self.look_up(id, may_be_cached, LookupScope::All).await?;
+        let (ttl, signed) = self.look_up(id, may_be_cached, NameLookupScope::All).await?;
         Ok(ResolvedIpnsName::new(signed.record.value, ttl))
     }
 
-    async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: LookupScope) -> ResolvedRecord {
+    async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: NameLookupScope) -> ResolvedRecord {
         // A running lookup may have begun before the change that this reader expects.
         if !may_be_cached {
             return self.ask(id, may_be_cached, asked).await;
@@ -133,7 +133,7 @@ impl NameResolver {
         Some((end.checked_duration_since(Instant::now())?, signed))
     }
 
-    fn join(&self, key: (PeerId, LookupScope)) -> Arc<SharedLookup> {
+    fn join(&self, key: (PeerId, NameLookupScope)) -> Arc<SharedLookup> {
         let mut running = self.running.lock();
         running.get(&key).and_then(Weak::upgrade).filter(|lookup| !lookup.initialized()).unwrap_or_else(|| {
             let lookup = Arc::default();
@@ -143,8 +143,8 @@ impl NameResolver {
         })
     }
 
-    async fn ask(&self, id: PeerId, may_be_cached: bool, asked: LookupScope) -> ResolvedRecord {
-        let is_asked = |routing: &RecordRouting| asked == LookupScope::All || routing.is_dht();
+    async fn ask(&self, id: PeerId, may_be_cached: bool, asked: NameLookupScope) -> ResolvedRecord {
+        let is_asked = |routing: &IpnsRecordRouting| asked == NameLookupScope::All || routing.is_dht();
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
         let found = with_permit(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;

@@ -21,12 +21,12 @@ use crate::names::record::{SignedRecord, dht_key};
 use crate::routers::DelegatedRouter;
 
 #[derive(Clone, Debug)]
-pub(crate) enum RecordRouting {
+pub(crate) enum IpnsRecordRouting {
     Dht(Box<SwarmHost>),
     Router(Arc<DelegatedRouter>),
 }
 
-impl RecordRouting {
+impl IpnsRecordRouting {
     pub(crate) fn all(dht: Option<&SwarmHost>, routers: &[Arc<DelegatedRouter>]) -> Arc<[Self]> {
         let dht = dht.map(|host| Self::Dht(Box::new(host.clone())));
         dht.into_iter().chain(routers.iter().cloned().map(Self::Router)).collect()

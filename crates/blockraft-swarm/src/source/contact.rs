@@ -13,13 +13,13 @@ use tokio::time::{Instant, sleep};
 
 use crate::bitswap::requester::{CLOSED, FetchFailure, ask};
 use crate::bitswap::wants::{ReceivedBlock, WantType};
-use crate::candidates::SupplierCandidates;
+use crate::candidates::BlockSupplierCandidates;
 use crate::routers::DelegatedRouter;
 use crate::supplier::BlockSupplier;
 
 #[derive(Debug)]
 pub(super) struct PeerSupplier {
-    candidates: Arc<SupplierCandidates>,
+    candidates: Arc<BlockSupplierCandidates>,
     id: PeerId,
     /// `None` for a peer that is asked only while it is connected.
     addresses: Mutex<Option<Vec<Multiaddr>>>,
@@ -30,7 +30,7 @@ pub(super) struct PeerSupplier {
 }
 
 impl PeerSupplier {
-    pub(super) fn new(candidates: Arc<SupplierCandidates>, id: PeerId) -> Self {
+    pub(super) fn new(candidates: Arc<BlockSupplierCandidates>, id: PeerId) -> Self {
         let (addresses, dialling, has_dialled_in) = Default::default();
         Self { candidates, id, addresses, dialling, has_dialled_in }
     }

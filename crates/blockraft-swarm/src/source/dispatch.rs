@@ -11,7 +11,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::bitswap::wants::ReceivedBlock;
-use crate::source::schedule::{FetchSchedule, NeedId, SupplierRequest, SupplierResponse, SupplierRetention};
+use crate::source::schedule::{FetchSchedule, NeededBlockId, SupplierRequest, SupplierResponse, SupplierRetention};
 use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]
@@ -23,13 +23,13 @@ pub(crate) struct FetchDispatcher {
 }
 
 /// Removes a needed block from the schedule when its waiter is dropped.
-struct WaiterGuard<'a>(&'a FetchDispatcher, NeedId);
+struct BlockWaiterGuard<'a>(&'a FetchDispatcher, NeededBlockId);
 
 impl FetchDispatcher {
     /// Waits until a supplier has sent the block.
     pub(crate) async fn get(&self, cid: &Cid) -> ReceivedBlock {
         let (reply, received) = oneshot::channel();
-        let _waiting = WaiterGuard(self, self.schedule.lock().add(cid.clone(), reply));
+        let _waiting = BlockWaiterGuard(self, self.schedule.lock().add(cid.clone(), reply));
         self.changed.notify_one();
         received.await.expect("a block request stays scheduled until it is fulfilled or cancelled")
     }
@@ -91,7 +91,7 @@ async fn ask(question: SupplierRequest) -> (SupplierRequest, SupplierResponse) {
     (question, response)
 }
 
-impl Drop for WaiterGuard<'_> {
+impl Drop for BlockWaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.schedule.lock().remove(self.1);
     }

@@ -22,16 +22,16 @@ use crate::supplier::BlockSupplier;
 #[derive(Debug, Default)]
 pub(super) struct FetchSchedule {
     /// The oldest first.
-    needs: BTreeMap<NeedId, NeededBlock>,
-    lanes: BTreeMap<LaneId, SupplierEntry>,
+    needs: BTreeMap<NeededBlockId, NeededBlock>,
+    lanes: BTreeMap<SupplierId, SupplierEntry>,
     last_id: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct NeedId(u64);
+pub(super) struct NeededBlockId(u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LaneId(u64);
+pub(super) struct SupplierId(u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SupplierRetention {
@@ -44,8 +44,8 @@ pub(crate) enum SupplierRetention {
 /// A block request, or with [`WantType::Presence`] a probe.
 #[derive(Debug)]
 pub(super) struct SupplierRequest {
-    need: NeedId,
-    pub(super) lane: LaneId,
+    need: NeededBlockId,
+    pub(super) lane: SupplierId,
     pub(super) cid: Cid,
     pub(super) supplier: Arc<dyn BlockSupplier>,
     pub(super) wanted: WantType,
@@ -65,8 +65,8 @@ struct NeededBlock {
     begun: Instant,
     sought_since: Option<Instant>,
     /// The requests in flight, the oldest first.
-    open: Vec<(LaneId, WantType, Instant)>,
-    misses: BTreeMap<LaneId, Backoff>,
+    open: Vec<(SupplierId, WantType, Instant)>,
+    misses: BTreeMap<SupplierId, Backoff>,
 }
 
 /// A supplier within one fetch.
@@ -105,23 +105,27 @@ pub(super) struct Backoff {
 }
 
 impl FetchSchedule {
-    pub(super) fn add(&mut self, cid: Cid, reply: oneshot::Sender<ReceivedBlock>) -> NeedId {
+    pub(super) fn add(&mut self, cid: Cid, reply: oneshot::Sender<ReceivedBlock>) -> NeededBlockId {
         let (ended, sought_since, open, misses) = Default::default();
         self.last_id += 1;
-        let id = NeedId(self.last_id);
+        let id = NeededBlockId(self.last_id);
         self.needs.insert(id, NeededBlock { cid, reply, ended, begun: Instant::now(), sought_since, open, misses });
         id
     }
 
     /// Removes a needed block, cancels its block requests, and returns the channel to its waiter.
-    pub(super) fn remove(&mut self, id: NeedId) -> Option<oneshot::Sender<ReceivedBlock>> {
+    pub(super) fn remove(&mut self, id: NeededBlockId) -> Option<oneshot::Sender<ReceivedBlock>> {
         let need = self.needs.remove(&id)?;
         need.ended.cancel();
         Some(need.reply)
     }
 
     /// Adds a supplier, or reactivates a known one. Returns `None` if there are too many suppliers.
-    pub(super) fn offer(&mut self, supplier: Arc<dyn BlockSupplier>, retention: SupplierRetention) -> Option<LaneId> {
+    pub(super) fn offer(
+        &mut self,
+        supplier: Arc<dyn BlockSupplier>,
+        retention: SupplierRetention,
+    ) -> Option<SupplierId> {
         let name = supplier.id();
         if let Some((id, lane)) = self.lanes.iter_mut().find(|(_, lane)| lane.id == name) {
             if lane.state == SupplierState::Dormant {
@@ -140,12 +144,12 @@ impl FetchSchedule {
             self.forget_misses(useless);
         }
         self.last_id += 1;
-        self.lanes.insert(LaneId(self.last_id), SupplierEntry::new(supplier, retention));
-        Some(LaneId(self.last_id))
+        self.lanes.insert(SupplierId(self.last_id), SupplierEntry::new(supplier, retention));
+        Some(SupplierId(self.last_id))
     }
 
     /// Ends the pauses of a supplier.
-    pub(super) fn revive(&mut self, id: LaneId) {
+    pub(super) fn revive(&mut self, id: SupplierId) {
         if let Some(lane) = self.lanes.get_mut(&id) {
             lane.after_failure.until = Instant::now();
             lane.scouting.until = Instant::now();
@@ -153,7 +157,7 @@ impl FetchSchedule {
         self.forget_misses(id);
     }
 
-    fn forget_misses(&mut self, id: LaneId) {
+    fn forget_misses(&mut self, id: SupplierId) {
         for need in self.needs.values_mut() {
             need.misses.remove(&id);
         }
@@ -287,17 +291,17 @@ impl FetchSchedule {
 }
 
 fn fastest<'a>(
-    lanes: &'a mut [(LaneId, &mut SupplierEntry)],
+    lanes: &'a mut [(SupplierId, &mut SupplierEntry)],
     need: &NeededBlock,
     now: Instant,
-) -> Option<(LaneId, &'a mut SupplierEntry)> {
+) -> Option<(SupplierId, &'a mut SupplierEntry)> {
     let free = lanes.iter_mut().filter(|(id, lane)| lane.rate.has_capacity() && need.is_new_to(*id));
     free.min_by_key(|(_, lane)| lane.rate.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
 }
 
 fn ask(
-    (id, need): (&NeedId, &mut NeededBlock),
-    (at, lane): (LaneId, &mut SupplierEntry),
+    (id, need): (&NeededBlockId, &mut NeededBlock),
+    (at, lane): (SupplierId, &mut SupplierEntry),
     wanted: WantType,
     now: Instant,
 ) -> SupplierRequest {
@@ -324,15 +328,15 @@ fn ask(
 }
 
 impl NeededBlock {
-    fn is_open_at(&self, id: LaneId) -> bool {
+    fn is_open_at(&self, id: SupplierId) -> bool {
         self.open.iter().any(|(lane, ..)| *lane == id)
     }
 
-    fn is_new_to(&self, id: LaneId) -> bool {
+    fn is_new_to(&self, id: SupplierId) -> bool {
         !self.is_open_at(id) && !self.misses.contains_key(&id)
     }
 
-    fn last_block_request(&self) -> Option<(LaneId, Instant)> {
+    fn last_block_request(&self) -> Option<(SupplierId, Instant)> {
         self.open.iter().rfind(|(_, wanted, _)| *wanted == WantType::Block).map(|(lane, _, since)| (*lane, *since))
     }
 }

@@ -22,7 +22,7 @@ use reqwest::Url;
 use tokio::time::{Instant, sleep};
 
 use crate::address::PeerAddress;
-use crate::candidates::{ProviderFinder, SupplierCandidates};
+use crate::candidates::{BlockSupplierCandidates, ProviderFinder};
 use crate::providers::{Provider, ProviderSelection};
 use crate::routers::DelegatedRouter;
 use crate::source::contact::PeerSupplier;
@@ -32,23 +32,23 @@ use crate::supplier::HttpSupplier;
 
 #[derive(Debug)]
 pub(super) struct SupplierSearch {
-    candidates: Arc<SupplierCandidates>,
+    candidates: Arc<BlockSupplierCandidates>,
     root: Cid,
     pub(super) dispatch: FetchDispatcher,
     contacts: Mutex<HashMap<PeerId, Weak<PeerSupplier>>>,
     /// The last response of each finder, by its name.
-    pub(super) findings: Mutex<BTreeMap<String, FinderResult>>,
+    pub(super) findings: Mutex<BTreeMap<String, ProviderFinderResult>>,
 }
 
 /// A finder's last response.
 #[derive(Clone, Debug)]
-pub(super) enum FinderResult {
+pub(super) enum ProviderFinderResult {
     Pending,
     Providers(usize),
     Failed(String),
 }
 
-impl fmt::Display for FinderResult {
+impl fmt::Display for ProviderFinderResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pending => f.write_str(NO_RESPONSE),
@@ -66,8 +66,8 @@ enum LookupPhase {
 }
 
 impl SupplierSearch {
-    pub(super) fn new(candidates: Arc<SupplierCandidates>, root: Cid) -> Self {
-        let findings = candidates.finders.iter().map(|finder| (finder.name(), FinderResult::Pending)).collect();
+    pub(super) fn new(candidates: Arc<BlockSupplierCandidates>, root: Cid) -> Self {
+        let findings = candidates.finders.iter().map(|finder| (finder.name(), ProviderFinderResult::Pending)).collect();
         let (dispatch, contacts) = Default::default();
         Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
     }
@@ -103,7 +103,7 @@ impl SupplierSearch {
 
     /// Offers the peers of `swarm connect`. Gateways and other connected peers follow when more suppliers are needed.
     async fn offer_known(&self) {
-        let SupplierCandidates { host, gateways, asks_connected, .. } = &*self.candidates;
+        let BlockSupplierCandidates { host, gateways, asks_connected, .. } = &*self.candidates;
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         loop {
             let needs_more = !unsupplied.borrow().is_empty();
@@ -182,12 +182,12 @@ impl SupplierSearch {
             _ = unsupplied.wait_for(|blocks| !blocks.contains(cid)), if *cid != self.root => return,
         };
         let mut findings = self.findings.lock();
-        let finding = findings.entry(finder.name()).or_insert(FinderResult::Pending);
+        let finding = findings.entry(finder.name()).or_insert(ProviderFinderResult::Pending);
         match found {
             // Leaves the result unchanged, because each change of a report costs a cluster write.
-            Ok(_) if matches!(*finding, FinderResult::Providers(1..)) && *cid != self.root => {}
-            Ok(count) => *finding = FinderResult::Providers(count),
-            Err(reason) => *finding = FinderResult::Failed(reason),
+            Ok(_) if matches!(*finding, ProviderFinderResult::Providers(1..)) && *cid != self.root => {}
+            Ok(count) => *finding = ProviderFinderResult::Providers(count),
+            Err(reason) => *finding = ProviderFinderResult::Failed(reason),
         }
     }
 

@@ -14,7 +14,7 @@ use tokio::sync::Barrier;
 
 use crate::address::PeerAddress;
 use crate::announcer::PendingAnnouncements;
-use crate::backlog::{AnnounceBacklog, AnnouncePriority, BacklogKey};
+use crate::backlog::{AnnounceBacklog, AnnounceBacklogKey, AnnouncePriority};
 use crate::bitswap::peer::BitswapPeer;
 use crate::dht::space::point_of;
 use crate::host::dialled_surplus;
@@ -134,7 +134,7 @@ async fn servers_whose_connections_break_together_still_get_the_key() {
 #[test]
 fn the_newest_roots_overtake_a_running_batch_on_the_free_tracks() {
     let dag_node = |number| DagNodeId::of(&unknown(number)).unwrap();
-    let key = |number| BacklogKey {
+    let key = |number| AnnounceBacklogKey {
         dag_node: dag_node(number),
         rank: AnnouncePriority::NewRoot,
         has_dag: false,
@@ -247,7 +247,7 @@ async fn the_longest_idle_of_too_many_dialled_peers_leave() {
 
 #[test]
 fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
-    let key = |number, rank| BacklogKey {
+    let key = |number, rank| AnnounceBacklogKey {
         dag_node: DagNodeId::of(&unknown(number)).unwrap(),
         rank,
         has_dag: true,

@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 
 use crate::neighbours::PeerCacheFile;
 use crate::network_key::NetworkKey;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 use crate::tests::member::Member;
 
 #[test]
@@ -79,7 +79,7 @@ fn a_key_ends_the_dials_to_remembered_peers_of_the_open_network() {
     config.bootstrap = vec![peer];
     for (key_file, count) in [(None, 1), (Some(file.path().into()), 0)] {
         config.key_file = key_file;
-        assert_eq!(PeerCacheFile::new(dir.path(), &SwarmPlan::of(&config).unwrap()).read().len(), count);
+        assert_eq!(PeerCacheFile::new(dir.path(), &ValidatedSwarmSettings::of(&config).unwrap()).read().len(), count);
     }
 }
 

@@ -15,7 +15,7 @@ use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::bitswap::inbox::{BLOCKS_BUDGET_BYTES, BitswapInbox};
-use crate::bitswap::ledger::{Ledger, WANTS_MAX};
+use crate::bitswap::ledger::{PeerWantLedger, WANTS_MAX};
 use crate::bitswap::message::{
     BLOCK_BYTES_MAX, BitswapMessage, BlockPayload, ITEMS_MAX, MESSAGE_BYTES_MAX, Wantlist, WantlistEntry,
 };
@@ -128,7 +128,7 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
         priority: number as i32,
         ..WantlistEntry::default()
     };
-    let ledger = Ledger::default();
+    let ledger = PeerWantLedger::default();
     let list = |entries, is_full| Wantlist { entries, is_full };
     ledger.update(list((0..3_000).map(entry).collect(), false));
     let first = ledger.take().unwrap();
@@ -142,7 +142,7 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
 
 #[tokio::test(start_paused = true)]
 async fn the_last_response_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
-    let ledger = Ledger::default();
+    let ledger = PeerWantLedger::default();
     let begun = Instant::now();
     let make_responses = |numbers: core::ops::Range<u32>, cancels| {
         let entry =
@@ -206,7 +206,7 @@ async fn the_want_of_an_absent_block_is_looked_at_again_for_a_while_and_gives_wa
         wants_absence: true,
         ..WantlistEntry::default()
     };
-    let ledger = Ledger::default();
+    let ledger = PeerWantLedger::default();
     let begun = Instant::now();
     let mut looks = Vec::new();
     let miss = |looks: &mut Vec<_>| {

@@ -14,7 +14,7 @@ use libp2p::identity::Keypair;
 use prost::Message as _;
 
 use crate::address::{AddressParts, PeerAddress, ipns_name, is_supported, parse_id};
-use crate::bitswap::ledger::Ledger;
+use crate::bitswap::ledger::PeerWantLedger;
 use crate::bitswap::message::{BitswapMessage, BlockPayload, BlockPresence, Wantlist, WantlistEntry};
 use crate::dht::message::{self as dht, DhtResponse, PeerEntry};
 use crate::dht::space::REPLICAS;
@@ -22,8 +22,8 @@ use crate::names::key_format::decode;
 use crate::names::record::IpnsRecord;
 use crate::names::resolver::chosen_link;
 use crate::network_key::NetworkKey;
-use crate::plan::SwarmPlan;
-use crate::position::{RoundPosition, RoundStage};
+use crate::plan::ValidatedSwarmSettings;
+use crate::position::{AnnounceRoundPosition, AnnounceRoundStage};
 use crate::providers::Provider;
 use crate::tests::records::OF_KUBO;
 use crate::web_address::http_url;
@@ -61,7 +61,7 @@ fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
         for payload in message.blocks {
             assert!(payload.hash_code().is_none() || payload.prefix.len() >= 3);
         }
-        Ledger::default().update(message.wantlist.unwrap_or_default());
+        PeerWantLedger::default().update(message.wantlist.unwrap_or_default());
         true
     });
 }
@@ -204,7 +204,8 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
             list.extend(lines.next());
         }
         *dht = lines.next().unwrap_or_default();
-        let Ok(plan) = SwarmPlan::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}"))
+        let Ok(plan) =
+            ValidatedSwarmSettings::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}"))
         else {
             return false;
         };
@@ -218,12 +219,16 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
 fn mutated_announcement_positions_only_grow_older() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let now = Duration::from_secs(100);
-    let stage = RoundStage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
-    let sample =
-        RoundPosition { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..RoundPosition::default() };
+    let stage = AnnounceRoundStage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
+    let sample = AnnounceRoundPosition {
+        terms: "t".to_owned(),
+        clock: Duration::from_secs(7),
+        stage,
+        ..AnnounceRoundPosition::default()
+    };
     check_parser(&[serde_json::to_vec(&sample).unwrap()], |bytes| {
         file.as_file().write_all_at(bytes, 0).and_then(|()| file.as_file().set_len(bytes.len() as u64)).unwrap();
-        let Some(mut position) = RoundPosition::read(file.path(), "t", now) else { return false };
+        let Some(mut position) = AnnounceRoundPosition::read(file.path(), "t", now) else { return false };
         let age = position.age;
         position.grow_older(now, now);
         assert!(age <= position.age && position.terms == "t");

@@ -20,7 +20,7 @@ use tokio::sync::Barrier;
 use tokio::time::sleep;
 
 use crate::address::{ipns_name, parse_id};
-use crate::names::binding::{IndexedBinding, NameBinding};
+use crate::names::binding::{IndexedNameBinding, NameBinding};
 use crate::names::record::{IpnsRecord, SignedRecord, dht_key};
 use crate::names::resolver::chosen_link;
 use crate::names::routing::best_of;
@@ -95,7 +95,7 @@ async fn publishing_waits_for_the_better_record_also_if_another_member_raises_th
     let path = set(&member.node, unknown(1)).await;
     let raising = async {
         barrier.wait().await;
-        let low = IndexedBinding::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
+        let low = IndexedNameBinding::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
         let high = NameBinding { offset: ABOVE_CLOCK, ..low.clone() };
         assert!(NameBinding::change(&member.node, id, Some(&low), Some(&high)).await.unwrap());
         barrier.wait().await;

@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::bitswap::wants::ReceivedBlock;
-use crate::read_ahead::ReadAhead;
+use crate::read_ahead::CarReadAhead;
 
 pub(super) type Named = (Cid, Block);
 
@@ -46,7 +46,7 @@ pub(super) fn car(blocks: &[Named]) -> Vec<Bytes> {
 
 /// A gateway that responds to each request for a file with `parts`, and then stays silent.
 struct Fixture {
-    ahead: Arc<ReadAhead>,
+    ahead: Arc<CarReadAhead>,
     parts: Vec<Bytes>,
     files: AtomicUsize,
     singles: AtomicUsize,
@@ -56,7 +56,7 @@ struct Fixture {
 impl Fixture {
     fn new(parts: Vec<Bytes>) -> Self {
         let (files, singles, bytes) = Default::default();
-        Self { ahead: Arc::new(ReadAhead::new(Arc::new(Semaphore::new(1 << 20)))), parts, files, singles, bytes }
+        Self { ahead: Arc::new(CarReadAhead::new(Arc::new(Semaphore::new(1 << 20)))), parts, files, singles, bytes }
     }
 
     async fn get(&self, (cid, block): &Named) {

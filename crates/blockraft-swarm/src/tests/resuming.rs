@@ -8,10 +8,10 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::swarm::SharingPolicy;
 use tempfile::TempDir;
 
-use crate::position::{FILE, RoundPosition, RoundStage};
+use crate::position::{AnnounceRoundPosition, AnnounceRoundStage, FILE};
 use crate::receipts::AnnounceReceipts;
 use crate::round::AnnounceRound;
-use crate::share::SharePolicy;
+use crate::share::BlockSharingPolicy;
 use crate::tests::closed::key_file;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, until};
@@ -31,8 +31,9 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     let mut announced = async |origin: &Member, pins: usize| {
         until(async || {
             let Ok(bytes) = fs::read(&file) else { return false };
-            let RoundPosition { stage, landmarks, waiting, terms, .. } = serde_json::from_slice(&bytes).unwrap();
-            let is_done = stage == RoundStage::Done && landmarks.len() == pins && waiting.is_empty();
+            let AnnounceRoundPosition { stage, landmarks, waiting, terms, .. } =
+                serde_json::from_slice(&bytes).unwrap();
+            let is_done = stage == AnnounceRoundStage::Done && landmarks.len() == pins && waiting.is_empty();
             is_done && last.replace((terms.clone(), pins)) != Some((terms, pins))
         })
         .await;
@@ -67,7 +68,7 @@ async fn another_key_in_the_same_file_begins_a_new_round() {
     origin.config.addresses = vec!["127.0.0.1:1".to_owned()];
     origin.config.key_file = Some(key.path().into());
     let file = origin.config.folder.join(FILE);
-    let salt = || Some(serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok()?.salt);
+    let salt = || Some(serde_json::from_slice::<AnnounceRoundPosition>(&fs::read(&file).ok()?).ok()?.salt);
     for digit in ["1", "2"] {
         let earlier = salt();
         fs::copy(key_file(digit).path(), key.path()).unwrap();
@@ -85,12 +86,12 @@ async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
     origin.config.announce = true;
     origin.config.addresses = vec!["127.0.0.1:1".to_owned()];
     let [file, receipts] = [FILE, "receipts"].map(|name| origin.config.folder.join(name));
-    let saved = || serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok();
+    let saved = || serde_json::from_slice::<AnnounceRoundPosition>(&fs::read(&file).ok()?).ok();
     for due in [3, 1] {
         origin.reopen().await;
-        until(async || saved().is_some_and(|position| position.stage == RoundStage::Done)).await;
+        until(async || saved().is_some_and(|position| position.stage == AnnounceRoundStage::Done)).await;
         assert_eq!(origin.swarm.status().announced, due);
-        RoundPosition { stage: RoundStage::Begin, ..saved().unwrap() }.write(&file).unwrap();
+        AnnounceRoundPosition { stage: AnnounceRoundStage::Begin, ..saved().unwrap() }.write(&file).unwrap();
         fs::write(&receipts, &fs::read(&receipts).unwrap()[..20]).unwrap();
     }
 }
@@ -107,8 +108,8 @@ fn receipts_are_bounded_outlast_a_torn_entry_and_hold_in_no_other_round() {
     assert!(other.read().is_disjoint(&own.read()));
 }
 
-async fn listed(member: &Member, saved: Option<RoundPosition>) -> AnnounceRound {
-    let share = SharePolicy::new(member.node.clone(), member.config.clone());
+async fn listed(member: &Member, saved: Option<AnnounceRoundPosition>) -> AnnounceRound {
+    let share = BlockSharingPolicy::new(member.node.clone(), member.config.clone());
     let mut round = AnnounceRound::begin(share, String::new(), saved).await.unwrap();
     round.list_old().await.unwrap();
     round.list_new().await.unwrap();
@@ -137,7 +138,7 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
     let halfway = round.position.clone();
     assert_eq!(due(listed(&member, Some(halfway.clone())).await), [under_way.dag_node.multihash, due(round)[0]]);
 
-    let done = RoundPosition { stage: RoundStage::Done, ..halfway };
+    let done = AnnounceRoundPosition { stage: AnnounceRoundStage::Done, ..halfway };
     assert_eq!(due(listed(&member, Some(done.clone())).await), []);
     assert_eq!(due(listed(&other, Some(done.clone())).await).len(), 4);
     member.node.put(late).await.unwrap();
@@ -149,10 +150,14 @@ fn no_wrong_clock_prolongs_a_round() {
     let dir = TempDir::new().unwrap();
     let hours = |hours: u64| Duration::from_secs(hours * 3_600);
     let path = dir.path().join(FILE);
-    let saved =
-        RoundPosition { clock: hours(100), age: hours(10), stage: RoundStage::Done, ..RoundPosition::default() };
+    let saved = AnnounceRoundPosition {
+        clock: hours(100),
+        age: hours(10),
+        stage: AnnounceRoundStage::Done,
+        ..AnnounceRoundPosition::default()
+    };
     saved.write(&path).unwrap();
-    let age_at = |clock| RoundPosition::read(&path, "", hours(clock)).map(|position| position.age);
+    let age_at = |clock| AnnounceRoundPosition::read(&path, "", hours(clock)).map(|position| position.age);
     assert_eq!([99, 111, 112].map(age_at), [None, Some(hours(21)), None]);
     for (elapsed, clock, is_over) in [(11, 111, false), (12, 0, true), (0, 112, true)] {
         let mut position = saved.clone();

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::address::ipns_name;
 use crate::filter::DialFilter;
-use crate::names::routing::RecordRouting;
+use crate::names::routing::IpnsRecordRouting;
 use crate::providers::{Provider, ProviderSelection};
 use crate::routers::DelegatedRouter;
 use crate::tests::member::unknown;
@@ -102,7 +102,7 @@ async fn ipns_records_travel_as_bytes() {
 
 #[tokio::test]
 async fn a_failing_router_gets_records_ever_more_rarely() {
-    let routing = RecordRouting::Router(router(Reply::default()).await.0);
+    let routing = IpnsRecordRouting::Router(router(Reply::default()).await.0);
     assert_eq!([0, 1, 6, u32::MAX].map(|earlier| routing.failure_pause(earlier).as_secs()), [5, 10, 320, 320]);
 }
 

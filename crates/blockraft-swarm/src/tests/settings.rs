@@ -8,7 +8,7 @@ use libp2p::PeerId;
 
 use crate::address::{PeerAddress, ipns_name};
 use crate::opener::Libp2p;
-use crate::plan::SwarmPlan;
+use crate::plan::ValidatedSwarmSettings;
 use crate::tests::member::{Member, cluster, until};
 
 #[test]
@@ -49,7 +49,7 @@ fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never
         config.peers = addresses.iter().map(|address| format!("{address}/p2p/{}", PeerId::random())).collect();
         config.bootstrap = config.peers.clone();
         config.listen = vec!["/ip4/0.0.0.0/tcp/1/".into()];
-        SwarmPlan::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
+        ValidatedSwarmSettings::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
     };
     let tcp = "/dns/a.example/tcp/1";
     let quic = "/dns/a.example/udp/1/quic-v1";

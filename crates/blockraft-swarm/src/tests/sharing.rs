@@ -16,8 +16,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, advance, sleep};
 
 use crate::bitswap::connection_slots::surplus;
-use crate::bitswap::lanes::SendLanes;
-use crate::bitswap::ledger::Ledger;
+use crate::bitswap::lanes::BitswapSendLanes;
+use crate::bitswap::ledger::PeerWantLedger;
 use crate::bitswap::message::{Wantlist, WantlistEntry};
 use crate::bitswap::peer::BitswapPeer;
 use crate::tests::member::{Member, unknown};
@@ -49,7 +49,7 @@ async fn pinned_blocks_are_shared_but_not_mfs_or_the_pins_of_an_owner_without_th
 #[tokio::test(start_paused = true)]
 async fn a_question_about_an_absent_block_is_looked_at_again() {
     let entry = WantlistEntry { cid: unknown(0).to_bytes().into(), wants_presence: true, ..WantlistEntry::default() };
-    let ledger = Ledger::default();
+    let ledger = PeerWantLedger::default();
     ledger.update(Wantlist { entries: vec![entry], is_full: false });
     let cid = ledger.take().unwrap();
     ledger.defer(cid.clone(), ledger.finish(&cid).unwrap());
@@ -74,7 +74,7 @@ async fn idle_peers_stay_until_slots_run_short_and_then_the_longest_idle_goes() 
     assert!(peers.iter().all(|peer| peer.is_kept()));
     peers[0].is_chosen.store(true, Ordering::Relaxed);
     peers[1].note_served();
-    let _reading = SendLanes::new(MemoryBudget::default()).acquire(&peers[2], 1).await;
+    let _reading = BitswapSendLanes::new(MemoryBudget::default()).acquire(&peers[2], 1).await;
     for (count, dropped) in [(224, vec![]), (225, vec![peers[3].id]), (256, vec![peers[3].id, peers[4].id])] {
         peers.resize_with(count, incoming);
         assert_eq!(surplus(&peers), dropped);
@@ -84,7 +84,7 @@ async fn idle_peers_stay_until_slots_run_short_and_then_the_longest_idle_goes() 
 #[tokio::test(start_paused = true)]
 async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_budget_is_full() {
     for (readers, are_all_served) in [(64, true), (100, false)] {
-        let lanes = SendLanes::new(MemoryBudget::default());
+        let lanes = BitswapSendLanes::new(MemoryBudget::default());
         let read = async |seconds| {
             let peer = incoming();
             for _ in 0..2 {

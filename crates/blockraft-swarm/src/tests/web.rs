@@ -9,7 +9,7 @@ use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::tests::dns_server::dns_server;
 use crate::tests::web_server::{Reply, WebServer};
-use crate::web::NamedBy::{self, Operator, Untrusted};
+use crate::web::UrlProvenance::{self, Operator, Untrusted};
 use crate::web::WebClient;
 use crate::web_address::http_url;
 
@@ -19,7 +19,7 @@ pub(super) async fn web(ranges: Option<&[String]>) -> Arc<WebClient> {
     WebClient::new(ranges.map(|ranges| DialFilter::new(ranges).unwrap()), dns)
 }
 
-async fn get(web: &WebClient, url: &str, named_by: NamedBy) -> Result<u16, String> {
+async fn get(web: &WebClient, url: &str, named_by: UrlProvenance) -> Result<u16, String> {
     web.request(url, named_by, "*/*", None).await.map(|response| response.status().as_u16())
 }
 

@@ -3,32 +3,32 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, RequestId, SessionId};
 
-use crate::apply_request::RequestRun;
+use crate::apply_request::RequestCommandContext;
 use crate::audit::names::{AUDIT_ALARM, AUDIT_ROUND};
 use crate::audit::underflows::UnderflowCount;
-use crate::callers::imports::{ChangedImports, ImportsRun};
+use crate::callers::imports::{ChangedImports, ImportTableOverlay};
 use crate::callers::session::SessionLookup;
-use crate::callers::sessions::{ChangedSessions, SessionsRun};
+use crate::callers::sessions::{ChangedSessions, SessionTableOverlay};
 use crate::commands::batch;
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
-use crate::dag::dag_run::{DagRun, RemovalOutcome};
+use crate::dag::dag_run::{BlockRemovalOutcome, DagRecordOverlay};
 use crate::outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
 use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
-use crate::pins::gradual::GradualRun;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::KeySpace;
 use crate::storage::row::{BlockRecord, CatalogState, StorageSlot};
 use crate::storage::state_record::StateRecord;
 use crate::tiering::command_position::CommandPosition;
-use crate::tiering::run::ColdRun;
+use crate::tiering::run::TieringRecordOverlay;
 use crate::tiering::tier::BucketTier;
 use blockraft_table::table::{Change, WriteBatch};
 
@@ -36,11 +36,11 @@ use blockraft_table::table::{Change, WriteBatch};
 pub(crate) struct ApplyContext<'a> {
     pub(crate) keys: KeySpace,
     pub(crate) state: CatalogState,
-    pub(crate) dag: DagRun<'a>,
-    pub(crate) gradual: GradualRun,
-    pub(crate) cold: ColdRun,
-    pub(crate) sessions: SessionsRun<'a>,
-    pub(crate) imports: ImportsRun<'a>,
+    pub(crate) dag: DagRecordOverlay<'a>,
+    pub(crate) gradual: GradualPinOverlay,
+    pub(crate) cold: TieringRecordOverlay,
+    pub(crate) sessions: SessionTableOverlay<'a>,
+    pub(crate) imports: ImportTableOverlay<'a>,
     /// The entry with the first [`CollectOlder`](DagCommand::CollectOlder).
     pub(crate) collects_since: Option<LogIndex>,
 }
@@ -143,7 +143,7 @@ impl<'a> ApplyContext<'a> {
         number: u32,
         request_id: Option<RequestId>,
         command: Command,
-    ) -> Result<(RecordedOutcome, Option<PayloadChange>), RowError> {
+    ) -> Result<(RecordedOutcome, Option<PayloadChange>), ReadRowError> {
         if let Some(request_id) = &request_id {
             match self.sessions.meet(request_id, position.index) {
                 SessionLookup::Nothing => {}
@@ -169,7 +169,7 @@ impl<'a> ApplyContext<'a> {
         number: u32,
         (request_id, command): (Option<RequestId>, DagCommand),
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         self.gradual.begin(&self.dag)?;
         if let Some(request_id) = &request_id {
             match self.sessions.meet(request_id, position.index) {
@@ -205,9 +205,10 @@ impl<'a> ApplyContext<'a> {
         number: u32,
         request_id: Option<RequestId>,
         command: RequestCommand,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let Self { dag, gradual, imports, sessions, .. } = self;
-        RequestRun { pins: PinRules { dag, gradual }, imports, position, number, request_id }.settle(sessions, command)
+        RequestCommandContext { pins: PinRules { dag, gradual }, imports, position, number, request_id }
+            .settle(sessions, command)
     }
 
     fn obey_dag(
@@ -216,7 +217,7 @@ impl<'a> ApplyContext<'a> {
         number: u32,
         command: DagCommand,
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let Self { gradual, dag, .. } = self;
         match command {
             DagCommand::OpenPin { root, mode, name, notes } => {
@@ -244,7 +245,7 @@ impl<'a> ApplyContext<'a> {
         names: &Names,
         before: LogIndex,
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let since = *self.collects_since.get_or_insert(position.index);
         if self.gradual.knows_upkeep() && self.gradual.store.has(self.dag.view(), &self.keys.reference(AUDIT_ALARM))? {
             return Ok(DagOutcome::CollectionHeld);
@@ -281,7 +282,7 @@ impl<'a> ApplyContext<'a> {
         position: Position,
         number: u32,
         command: Command,
-    ) -> Result<(Outcome, Option<PayloadChange>), RowError> {
+    ) -> Result<(Outcome, Option<PayloadChange>), ReadRowError> {
         let outcome = match command {
             Command::Put { multihash, length, inline } => {
                 let outcome = self.dag.put(multihash, length, position)?;
@@ -313,11 +314,15 @@ impl<'a> ApplyContext<'a> {
         Ok((outcome, None))
     }
 
-    fn remove(&mut self, multihash: Multihash, done: Outcome) -> Result<(Outcome, Option<PayloadChange>), RowError> {
+    fn remove(
+        &mut self,
+        multihash: Multihash,
+        done: Outcome,
+    ) -> Result<(Outcome, Option<PayloadChange>), ReadRowError> {
         let BlockRecord { length, .. } = match self.dag.remove(multihash)? {
-            RemovalOutcome::Removed(row) => row,
-            RemovalOutcome::Absent => return Ok((Outcome::Absent, None)),
-            RemovalOutcome::Held => return Ok((Outcome::HeldByPin, None)),
+            BlockRemovalOutcome::Removed(row) => row,
+            BlockRemovalOutcome::Absent => return Ok((Outcome::Absent, None)),
+            BlockRemovalOutcome::Held => return Ok((Outcome::HeldByPin, None)),
         };
         self.cold.remove_location(self.dag.view(), multihash, length)?;
         self.dag.underflows.take(&mut self.state.blocks, 1);

@@ -2,39 +2,39 @@
 
 use blockraft_types::{Position, RequestId};
 
-use crate::callers::imports::ImportsRun;
+use crate::callers::imports::ImportTableOverlay;
 use crate::callers::session::SessionLookup;
-use crate::callers::session_code::SessionCode;
-use crate::callers::sessions::SessionsRun;
+use crate::callers::session_code::StoredOutcomeCode;
+use crate::callers::sessions::SessionTableOverlay;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
 use crate::dag::node_id::DagNodeId;
-use crate::lists::backlog::IndexBacklog;
+use crate::lists::backlog::PinIndexBacklog;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual_pin::HoldMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::{OwnerFilter, PinRules};
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 /// One request command, with its position in the log.
-pub(crate) struct RequestRun<'run, 'view> {
+pub(crate) struct RequestCommandContext<'run, 'view> {
     pub(crate) pins: PinRules<'run, 'view>,
-    pub(crate) imports: &'run mut ImportsRun<'view>,
+    pub(crate) imports: &'run mut ImportTableOverlay<'view>,
     pub(crate) position: Position,
     /// The index of the command within its entry.
     pub(crate) number: u32,
     pub(crate) request_id: Option<RequestId>,
 }
 
-impl RequestRun<'_, '_> {
+impl RequestCommandContext<'_, '_> {
     /// Executes the command, unless its session has already executed it or rejects it.
     pub(crate) fn settle(
         mut self,
-        sessions: &mut SessionsRun<'_>,
+        sessions: &mut SessionTableOverlay<'_>,
         command: RequestCommand,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         self.pins.gradual.begin(self.pins.dag)?;
         self.pins.gradual.raise_version(ClusterVersion::Requests);
         let (author, command) = command.split_author();
@@ -46,16 +46,16 @@ impl RequestRun<'_, '_> {
 
     fn run_in_session(
         &mut self,
-        sessions: &mut SessionsRun<'_>,
+        sessions: &mut SessionTableOverlay<'_>,
         command: RequestCommand,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let Some(request_id) = self.request_id else { return self.obey(command) };
         match sessions.meet(&request_id, self.position.index) {
             SessionLookup::Nothing => {
                 let outcome = self.obey(command)?;
                 sessions.settle(
                     &request_id,
-                    RecordedOutcome { outcome: SessionCode::of(outcome).stored(), position: self.position },
+                    RecordedOutcome { outcome: StoredOutcomeCode::of(outcome).stored(), position: self.position },
                 );
                 Ok(outcome)
             }
@@ -64,7 +64,7 @@ impl RequestRun<'_, '_> {
         }
     }
 
-    fn obey(&mut self, command: RequestCommand) -> Result<DagOutcome, RowError> {
+    fn obey(&mut self, command: RequestCommand) -> Result<DagOutcome, ReadRowError> {
         if self.concerns_owners(&command) && !self.pins.gradual.knows_upkeep() {
             return Ok(DagOutcome::NotAllowed);
         }
@@ -77,11 +77,11 @@ impl RequestRun<'_, '_> {
         match command {
             RequestCommand::Enable => Ok(DagOutcome::Enabled),
             RequestCommand::IndexPins { through } => {
-                IndexBacklog::advance(&mut pins.gradual.store, pins.dag.view(), through).map(|()| DagOutcome::Done)
+                PinIndexBacklog::advance(&mut pins.gradual.store, pins.dag.view(), through).map(|()| DagOutcome::Done)
             }
             RequestCommand::RaiseVersion(version) => {
                 if version >= ClusterVersion::Upkeep && !pins.gradual.knows_upkeep() {
-                    IndexBacklog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
+                    PinIndexBacklog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
                 }
                 if version >= ClusterVersion::Hosting && !pins.gradual.knows_hosting() {
                     pins.gradual.convert_usage(pins.dag.view())?;
@@ -143,27 +143,27 @@ impl RequestRun<'_, '_> {
     }
 
     /// The outcome of a repeated command. If the request's pin has been removed since, it isn't opened again.
-    fn recall(&self, command: &RequestCommand, first: RecordedOutcome) -> Result<DagOutcome, RowError> {
+    fn recall(&self, command: &RequestCommand, first: RecordedOutcome) -> Result<DagOutcome, ReadRowError> {
         let refused = DagOutcome::Refused { outcome: first.outcome };
-        let Some(code) = SessionCode::from_stored(first.outcome) else { return Ok(refused) };
+        let Some(code) = StoredOutcomeCode::from_stored(first.outcome) else { return Ok(refused) };
         Ok(match (command, code) {
-            (RequestCommand::OpenImport(holder), SessionCode::ImportOpenedOrPinKept) => {
+            (RequestCommand::OpenImport(holder), StoredOutcomeCode::ImportOpenedOrPinKept) => {
                 DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.request_id.as_ref()) }
             }
             (
                 RequestCommand::AddPin(request) | RequestCommand::AddPrivatePin(request),
-                SessionCode::PinAdded | SessionCode::AlreadyPinned,
+                StoredOutcomeCode::PinAdded | StoredOutcomeCode::AlreadyPinned,
             ) => {
                 match self.pins.joined(request)? {
                     None => DagOutcome::PinAbsent,
                     // Another client has opened the pin again.
                     Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => DagOutcome::PinAbsent,
-                    Some((pin, _)) if code == SessionCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
+                    Some((pin, _)) if code == StoredOutcomeCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => DagOutcome::PinExists { pin },
                 }
             }
-            (_, SessionCode::Done) if !self.concerns_owners(command) => DagOutcome::Enabled,
-            (_, SessionCode::OwnerAbsent | SessionCode::OverQuota | SessionCode::NotAllowed)
+            (_, StoredOutcomeCode::Done) if !self.concerns_owners(command) => DagOutcome::Enabled,
+            (_, StoredOutcomeCode::OwnerAbsent | StoredOutcomeCode::OverQuota | StoredOutcomeCode::NotAllowed)
                 if !self.concerns_owners(command) =>
             {
                 refused

@@ -7,14 +7,14 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::apply::{ApplyContext, ApplyResult};
-use crate::callers::imports::{ImportLimits, ImportsRun, OpenImports};
-use crate::callers::sessions::{SessionLimits, Sessions, SessionsRun};
+use crate::callers::imports::{ImportLimits, ImportTableOverlay, OpenImports};
+use crate::callers::sessions::{SessionLimits, SessionTableOverlay, Sessions};
 use crate::commands::dag_command::Request;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::lists::update::update_index;
 use crate::outcomes::applied::{AppliedEntry, ApplyError};
-use crate::pins::gradual::GradualRun;
-use crate::pins::pin::{PinLimits, StepLimits};
+use crate::pins::gradual::GradualPinOverlay;
+use crate::pins::pin::{PinLimits, PinStepLimits};
 use crate::pins::totals::TotalsRecord;
 use crate::reader::CatalogReader;
 use crate::storage::flusher::CatalogFlusher;
@@ -23,10 +23,10 @@ use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use crate::storage::row::{CatalogState, StorageSlot};
 use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
-use crate::tiering::run::ColdRun;
+use crate::tiering::run::TieringRecordOverlay;
 use crate::tiering::tier::BucketTier;
 use crate::transfer::journal;
-use crate::transfer::snapshot::{InstallError, SnapshotImportError, SnapshotImporter, SnapshotManifest};
+use crate::transfer::snapshot::{SnapshotImportError, SnapshotImporter, SnapshotInstallError, SnapshotManifest};
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The replicated state machine of one group: the set of visible blocks.
@@ -47,11 +47,11 @@ pub struct Catalog<T: Table> {
     import_limits: ImportLimits,
     /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder).
     collects_since: Option<LogIndex>,
-    step_limits: StepLimits,
+    step_limits: PinStepLimits,
     tier: Option<BucketTier>,
     installed: Option<Position>,
     /// Permanently `Failed` after the first failed write, because the table's content is unknown from then on.
-    writes: WriteHealth,
+    writes: CatalogWriteHealth,
 }
 
 /// Why a catalog could not be opened.
@@ -95,7 +95,7 @@ pub enum OpenError {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WriteHealth {
+enum CatalogWriteHealth {
     Healthy,
     Failed,
 }
@@ -132,10 +132,10 @@ impl<T: Table> Catalog<T> {
             imports,
             import_limits: ImportLimits::FORMAT,
             collects_since,
-            step_limits: StepLimits::FORMAT,
+            step_limits: PinStepLimits::FORMAT,
             tier,
             installed,
-            writes: WriteHealth::Healthy,
+            writes: CatalogWriteHealth::Healthy,
         };
         catalog.shared.set_import(catalog.newest_import());
         catalog.shared.set_collects_since(collects_since);
@@ -186,18 +186,22 @@ impl<T: Table> Catalog<T> {
     /// state later, at a convenient time.
     ///
     /// # Errors
-    /// See [`InstallError`]: every variant is fatal.
-    pub fn install(&mut self, position: Position, chain: ChainDigest) -> Result<(), InstallError> {
-        if self.writes == WriteHealth::Failed || self.shared.flush_failed() {
-            return Err(InstallError::Stopped);
+    /// See [`SnapshotInstallError`]: every variant is fatal.
+    pub fn install(&mut self, position: Position, chain: ChainDigest) -> Result<(), SnapshotInstallError> {
+        if self.writes == CatalogWriteHealth::Failed || self.shared.flush_failed() {
+            return Err(SnapshotInstallError::Stopped);
         }
         let applied = self.state.position;
         if position.index <= applied.index || position.term < applied.term {
-            return Err(InstallError::Backward { found: position, applied });
+            return Err(SnapshotInstallError::Backward { found: position, applied });
         }
-        let absent = InstallError::Absent { index: position.index };
-        let record =
-            self.shared.table().view().get(&self.keys.next()).map_err(|source| InstallError::Read { source })?;
+        let absent = SnapshotInstallError::Absent { index: position.index };
+        let record = self
+            .shared
+            .table()
+            .view()
+            .get(&self.keys.next())
+            .map_err(|source| SnapshotInstallError::Read { source })?;
         let manifest: Option<SnapshotManifest> = record.and_then(|record| decode(&record).ok());
         let of_then =
             |manifest: &SnapshotManifest| (manifest.state.position, manifest.state.chain) == (position, chain);
@@ -206,12 +210,13 @@ impl<T: Table> Catalog<T> {
         let view = self.shared.table().view();
         let keys = self.keys.in_slot(slot);
         let (sessions, imports, collects_since) = load(view.as_ref(), keys).map_err(|error| match error {
-            LoadError::Table(source) => InstallError::Read { source },
-            LoadError::Record(source) => InstallError::Clients { source },
+            LoadError::Table(source) => SnapshotInstallError::Read { source },
+            LoadError::Record(source) => SnapshotInstallError::Clients { source },
         })?;
-        let tier = view.get(&keys.first(RecordKind::Tier)).map_err(|source| InstallError::Read { source })?;
+        let tier = view.get(&keys.first(RecordKind::Tier)).map_err(|source| SnapshotInstallError::Read { source })?;
         drop(view);
-        let tier = tier.map(|tier| decode(&tier)).transpose().map_err(|source| InstallError::Clients { source })?;
+        let tier =
+            tier.map(|tier| decode(&tier)).transpose().map_err(|source| SnapshotInstallError::Clients { source })?;
         let membership_key = self.keys.membership();
         let changes = vec![
             Change::Remove { key: self.keys.next() },
@@ -225,12 +230,12 @@ impl<T: Table> Catalog<T> {
         self.shared.expect_import(collects_since.and_then(|_| imports.newest()));
         self.shared.set_collects_since(collects_since);
         if let Err(source) = self.shared.table().write(WriteBatch { changes }) {
-            self.writes = WriteHealth::Failed;
-            return Err(InstallError::Write { source });
+            self.writes = CatalogWriteHealth::Failed;
+            return Err(SnapshotInstallError::Write { source });
         }
         if let Err(source) = self.shared.table().flush() {
             self.shared.fail_flushes();
-            return Err(InstallError::Flush { source });
+            return Err(SnapshotInstallError::Flush { source });
         }
         self.state = state;
         self.keys = keys;
@@ -271,10 +276,10 @@ impl<T: Table> Catalog<T> {
 
     /// Lowers the limits for steps of gradual pins from now on, as [`limit_sessions`](Self::limit_sessions) does for
     /// sessions. A step examines at least one DAG node.
-    pub fn limit_steps(&mut self, StepLimits { dag_nodes_max, links_max }: StepLimits) {
-        self.step_limits = StepLimits {
-            dag_nodes_max: dag_nodes_max.clamp(1, StepLimits::FORMAT.dag_nodes_max),
-            links_max: links_max.clamp(1, StepLimits::FORMAT.links_max),
+    pub fn limit_steps(&mut self, PinStepLimits { dag_nodes_max, links_max }: PinStepLimits) {
+        self.step_limits = PinStepLimits {
+            dag_nodes_max: dag_nodes_max.clamp(1, PinStepLimits::FORMAT.dag_nodes_max),
+            links_max: links_max.clamp(1, PinStepLimits::FORMAT.links_max),
         };
     }
 
@@ -322,7 +327,7 @@ impl<T: Table> Catalog<T> {
         entries: &[Entry],
         mut decoded: impl FnMut(&Entry) -> Option<Vec<Request>>,
     ) -> Result<Vec<AppliedEntry>, ApplyError> {
-        if self.writes == WriteHealth::Failed || self.shared.flush_failed() {
+        if self.writes == CatalogWriteHealth::Failed || self.shared.flush_failed() {
             return Err(ApplyError::Stopped);
         }
         let mut applied = Vec::with_capacity(entries.len());
@@ -343,11 +348,11 @@ impl<T: Table> Catalog<T> {
         let mut run = ApplyContext {
             keys: self.keys,
             state: self.state,
-            dag: DagRun::on(self.shared.table().view(), self.keys, self.shared.pin_limits()),
-            gradual: GradualRun::on(self.keys, self.step_limits),
-            cold: ColdRun::on(self.keys, self.tier.clone()),
-            sessions: SessionsRun::on(&self.sessions, self.session_limits),
-            imports: ImportsRun::on(&self.imports, self.import_limits),
+            dag: DagRecordOverlay::on(self.shared.table().view(), self.keys, self.shared.pin_limits()),
+            gradual: GradualPinOverlay::on(self.keys, self.step_limits),
+            cold: TieringRecordOverlay::on(self.keys, self.tier.clone()),
+            sessions: SessionTableOverlay::on(&self.sessions, self.session_limits),
+            imports: ImportTableOverlay::on(&self.imports, self.import_limits),
             collects_since: self.collects_since,
         };
         for (entry_number, entry) in entries.iter().enumerate() {
@@ -375,7 +380,7 @@ impl<T: Table> Catalog<T> {
         self.shared.expect_import(newest_import);
         self.shared.set_collects_since(collects_since);
         if let Err(source) = self.write(batch) {
-            self.writes = WriteHealth::Failed;
+            self.writes = CatalogWriteHealth::Failed;
             return Err(ApplyError::Write { position: state.position, source });
         }
         self.shared.set_import(newest_import);

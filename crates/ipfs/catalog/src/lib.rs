@@ -32,7 +32,7 @@
 //! ```
 //! use blockraft_blocks::{Block, HashCode};
 //! use blockraft_catalog::{AnyOutcome, BatchLimits, Catalog, Command, MemoryTable, Outcome, PayloadChange, RecordedOutcome, batch};
-//! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
+//! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryMetadata, EntryKind, GroupId, LogIndex, Position, Term};
 //!
 //! let genesis = ChainDigest::from_bytes([7; 16]);
 //! let mut catalog = Catalog::open(MemoryTable::new(), GroupId(0), genesis)?;
@@ -42,7 +42,7 @@
 //! let body = batch::encode([put], BatchLimits::default())?;
 //! let position = Position { term: Term(1), index: LogIndex(1) };
 //! let digest = BodyDigest::of(&body);
-//! let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
+//! let head = EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
 //! let applied = catalog.apply(&[Entry { head, body }], |_| None)?.remove(0);
 //!
 //! assert_eq!(applied.outcomes, [AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Created, position })]);
@@ -66,7 +66,7 @@
 //!
 //! # Errors
 //!
-//! Each operation has its own error enum. [`batch::PushError`] occurs while building a batch. All other errors are
+//! Each operation has its own error enum. [`batch::BatchPushError`] occurs while building a batch. All other errors are
 //! fatal, because a retry can't fix committed data or the local table.
 //!
 //! # Limits
@@ -128,12 +128,14 @@ pub use commands::command::Command;
 pub use commands::dag_command::{AnyCommand, DagCommand, Request};
 pub use commands::names::Names;
 pub use commands::pin_update::PinUpdate;
-pub use commands::request_command::{AuthoredCommand, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+pub use commands::request_command::{
+    AuthoredCommand, NewPin, PinSelection, RequestCommand, UnpinModeFilter, UnpinNameFilter,
+};
 pub use dag::block_refs::{BlockRefs, SnapshotBlockRefs};
 pub use dag::covering_pins::CoveringPinPage;
-pub use dag::links::{DagLinks, LinksError};
+pub use dag::links::{DagLinks, TooManyLinksError};
 pub use dag::node_id::DagNodeId;
-pub use dag::walk::{MissingDagNode, MissingPart};
+pub use dag::walk::{MissingDagNode, MissingDagNodePart};
 pub use lifetimes::clocks::ClockReports;
 pub use lifetimes::command::LifetimeCommand;
 pub use lifetimes::retention::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
@@ -142,37 +144,38 @@ pub use outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
 pub use outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 pub use outcomes::outcome::{Outcome, RecordedOutcome};
 pub use outcomes::per_command::{
-    CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
-    LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, SessionRejection,
-    UnpinOutcome,
+    CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, KeepImportOutcome, LinkOutcome,
+    MismatchedCommandOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome,
+    SessionRejection, UnpinOutcome,
 };
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
-pub use owners::uncharged_bytes::UnchargedBytes;
+pub use owners::uncharged_bytes::BytesOutsideQuota;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
 pub use pins::notes::{Notes, PIN_REQUEST_NOTE};
-pub use pins::pin::{PinLimits, PinMode, StepLimits};
+pub use pins::pin::{PinLimits, PinMode, PinStepLimits};
 pub use pins::pin_changes::ChangedPins;
 pub use pins::pin_id::{PinCursor, PinId};
 pub use pins::pin_reader::{ListedPin, PinHold, PinPage};
 pub use pins::pin_root::PinRoot;
-pub use pins::root_reader::RootPage;
-pub use reader::{AsOf, CatalogReader, DagCompleteness, RowPage};
-pub use references::inline_record::{ForeignRecord, RecordTooLong};
+pub use pins::root_reader::PinRootPage;
+pub use reader::{BlockRowPage, CatalogReader, DagCompleteness, ValueAtLogPosition};
+pub use references::inline_record::{RecordTooLong, UnrecognizedRecordError};
 pub use references::mfs::{MFS_PIN, MFS_REFERENCE, MfsCommit};
 pub use references::reference::{Reference, ReferenceChange, ReferenceTarget};
 pub use references::reference_reader::ReferencePage;
-pub use references::reserved::{OnRestore, Reserved};
+pub use references::reserved::{ReferenceRestorePolicy, ReservedReferenceKind};
 pub use sharing::public::PublicBlocks;
-pub use storage::consistent_view::RowError;
+pub use storage::consistent_view::ReadRowError;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::row::{BlockRecord, CatalogState};
-pub use storage::row_names::RowNames;
+pub use storage::row_names::CatalogMultihashView;
 pub use transfer::pin_records::{PinRecord, PinRecordPage};
 pub use transfer::snapshot::{
-    CatalogExport, ExportPage, ExportRow, InstallError, SnapshotImportError, SnapshotImporter, SnapshotManifest,
+    CatalogExport, SnapshotExportPage, SnapshotExportRow, SnapshotImportError, SnapshotImporter, SnapshotInstallError,
+    SnapshotManifest,
 };
 
 #[cfg(test)]

@@ -12,16 +12,16 @@ use crate::callers::imports::OpenImports;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{DagWalk, MissingDagNode, WalkExtent};
+use crate::dag::walk::{DagWalk, MissingDagNode, WalkCompletion};
 use crate::pins::pin_changes::ChangedPins;
 use crate::storage::consistent_view::{
-    RowError, block_refs_in, block_refs_of, link_lookup_in, links_in, moment_of, row_in, rows_in, rows_of,
+    ReadRowError, block_refs_in, block_refs_of, link_lookup_in, links_in, moment_of, row_in, rows_in, rows_of,
     scan_block_refs,
 };
 use crate::storage::keys::KeySpace;
 use crate::storage::record::LoadError;
 use crate::storage::row::{BlockRecord, CatalogState};
-use crate::storage::row_names::RowNames;
+use crate::storage::row_names::CatalogMultihashView;
 use crate::storage::shared::SharedCatalog;
 use crate::transfer::snapshot::CatalogExport;
 use blockraft_table::table::{Table, View};
@@ -38,7 +38,7 @@ pub struct CatalogReader<T: Table> {
 
 /// A value read from the catalog, and the log position at which it is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AsOf<V> {
+pub struct ValueAtLogPosition<V> {
     /// The last entry applied when the value was read.
     pub position: Position,
     /// The value.
@@ -47,7 +47,7 @@ pub struct AsOf<V> {
 
 /// Part of a listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RowPage {
+pub struct BlockRowPage {
     /// Visible blocks in the order of their multihashes.
     pub rows: Vec<(Multihash, BlockRecord)>,
     /// The `after` for the next page; `None` at the end of the listing.
@@ -97,10 +97,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.
-    pub fn visible(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRecord>>, RowError> {
+    pub fn visible(&self, multihash: &Multihash) -> Result<ValueAtLogPosition<Option<BlockRecord>>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: row_in(view.as_ref(), keys, multihash)? })
+        Ok(ValueAtLogPosition { position, value: row_in(view.as_ref(), keys, multihash)? })
     }
 
     /// A hint whether a block is visible, for a fraction of the cost of [`visible`](Self::visible).
@@ -116,10 +116,13 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn visible_many(&self, multihashes: &[Multihash]) -> Result<AsOf<Vec<Option<BlockRecord>>>, RowError> {
+    pub fn visible_many(
+        &self,
+        multihashes: &[Multihash],
+    ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: rows_of(view.as_ref(), keys, multihashes)? })
+        Ok(ValueAtLogPosition { position, value: rows_of(view.as_ref(), keys, multihashes)? })
     }
 
     /// For each block, whether a row for it exists in the current state or in a snapshot in the other storage slot, so
@@ -127,7 +130,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn names_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, RowError> {
+    pub fn names_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, ReadRowError> {
         self.row_names().include_many(multihashes)
     }
 
@@ -136,15 +139,15 @@ impl<T: Table> CatalogReader<T> {
     /// The call itself reads no rows: it is short enough for a lock that also blocks the application of entries, and
     /// the look-ups can follow outside of the lock.
     #[must_use]
-    pub fn row_names(&self) -> RowNames<'_> {
-        RowNames::new(self.shared.table().view(), self.group)
+    pub fn row_names(&self) -> CatalogMultihashView<'_> {
+        CatalogMultihashView::new(self.shared.table().view(), self.group)
     }
 
     /// The catalog at this moment, for reading as a snapshot.
     ///
     /// # Errors
-    /// [`RowError::NoState`] before the first entry; otherwise as [`visible`](Self::visible).
-    pub fn export(&self) -> Result<CatalogExport<'_>, RowError> {
+    /// [`ReadRowError::NoState`] before the first entry; otherwise as [`visible`](Self::visible).
+    pub fn export(&self) -> Result<CatalogExport<'_>, ReadRowError> {
         CatalogExport::new(self.shared.table().view(), self.group)
     }
 
@@ -156,29 +159,33 @@ impl<T: Table> CatalogReader<T> {
     /// throughout, and possibly blocks that appeared or vanished in between.
     ///
     /// # Errors
-    /// As [`visible`](Self::visible). A page is never short unless [`RowPage::next`] says so.
-    pub fn list(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RowPage>, RowError> {
+    /// As [`visible`](Self::visible). A page is never short unless [`BlockRowPage::next`] says so.
+    pub fn list(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: page_in(view.as_ref(), keys, after, limit)? })
+        Ok(ValueAtLogPosition { position, value: page_in(view.as_ref(), keys, after, limit)? })
     }
 
     /// A block's record of links and pins, if it has one.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn block_refs(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRefs>>, RowError> {
+    pub fn block_refs(&self, multihash: &Multihash) -> Result<ValueAtLogPosition<Option<BlockRefs>>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: block_refs_in(view.as_ref(), keys, multihash)? })
+        Ok(ValueAtLogPosition { position, value: block_refs_in(view.as_ref(), keys, multihash)? })
     }
 
     /// The given DAG nodes whose links aren't recorded, in key order.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unlinked(&self, mut dag_nodes: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, RowError> {
+    pub fn unlinked(&self, mut dag_nodes: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, ReadRowError> {
         if dag_nodes.is_empty() {
             return Ok(dag_nodes);
         }
@@ -197,10 +204,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn links(&self, dag_node: &DagNodeId) -> Result<AsOf<Option<DagLinks>>, RowError> {
+    pub fn links(&self, dag_node: &DagNodeId) -> Result<ValueAtLogPosition<Option<DagLinks>>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: links_in(view.as_ref(), keys, dag_node)? })
+        Ok(ValueAtLogPosition { position, value: links_in(view.as_ref(), keys, dag_node)? })
     }
 
     /// Whether a recursive pin of `root` would succeed, and the missing parts otherwise: the details of an
@@ -212,9 +219,9 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn reach(&self, root: DagNodeId, limit: usize) -> Result<AsOf<DagCompleteness>, RowError> {
-        let AsOf { position, value: (completeness, _) } = self.reach_blocks(root, limit)?;
-        Ok(AsOf { position, value: completeness })
+    pub fn reach(&self, root: DagNodeId, limit: usize) -> Result<ValueAtLogPosition<DagCompleteness>, ReadRowError> {
+        let ValueAtLogPosition { position, value: (completeness, _) } = self.reach_blocks(root, limit)?;
+        Ok(ValueAtLogPosition { position, value: completeness })
     }
 
     /// As [`reach`](Self::reach), with the visible blocks that the walk met.
@@ -225,34 +232,34 @@ impl<T: Table> CatalogReader<T> {
         &self,
         root: DagNodeId,
         limit: usize,
-    ) -> Result<AsOf<(DagCompleteness, Vec<Multihash>)>, RowError> {
+    ) -> Result<ValueAtLogPosition<(DagCompleteness, Vec<Multihash>)>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         let look = |dag_node: &DagNodeId| link_lookup_in(view.as_ref(), keys, dag_node);
         let DagWalk { found, mut missing, extent } = DagWalk::from(root, self.shared.pin_limits(), look)?;
         let value = match extent {
-            WalkExtent::TooLarge => DagCompleteness::TooLarge,
-            WalkExtent::Whole if missing.is_empty() => DagCompleteness::Complete { blocks: found.len() },
-            WalkExtent::Whole => {
+            WalkCompletion::TooLarge => DagCompleteness::TooLarge,
+            WalkCompletion::Whole if missing.is_empty() => DagCompleteness::Complete { blocks: found.len() },
+            WalkCompletion::Whole => {
                 missing.truncate(limit.clamp(1, LIST_LIMIT_MAX));
                 DagCompleteness::Incomplete { missing }
             }
         };
-        Ok(AsOf { position, value: (value, found.into_iter().collect()) })
+        Ok(ValueAtLogPosition { position, value: (value, found.into_iter().collect()) })
     }
 
     /// The open imports.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn imports(&self) -> Result<AsOf<OpenImports>, RowError> {
+    pub fn imports(&self) -> Result<ValueAtLogPosition<OpenImports>, ReadRowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         let imports = OpenImports::load(view.as_ref(), keys).map_err(|error| match error {
-            LoadError::Table(source) => RowError::Table { source },
-            LoadError::Record(source) => RowError::State { source },
+            LoadError::Table(source) => ReadRowError::Table { source },
+            LoadError::Record(source) => ReadRowError::State { source },
         })?;
-        Ok(AsOf { position, value: imports })
+        Ok(ValueAtLogPosition { position, value: imports })
     }
 
     /// Visible blocks without a pin, for a collector.
@@ -264,11 +271,15 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RowPage>, RowError> {
+    pub fn collectable(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let RowPage { mut rows, next } = page_in(view.as_ref(), keys, after, limit)?;
+        let BlockRowPage { mut rows, next } = page_in(view.as_ref(), keys, after, limit)?;
         if let Some((last, _)) = rows.last() {
             let refs_records = scan_block_refs(view.as_ref(), keys, after, last, limit)?;
             let held: BTreeSet<Multihash> = refs_records
@@ -278,7 +289,7 @@ impl<T: Table> CatalogReader<T> {
                 .collect();
             rows.retain(|(multihash, _)| !held.contains(multihash));
         }
-        Ok(AsOf { position, value: RowPage { rows, next } })
+        Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next } })
     }
 
     /// Whether the row is older than an open import, so that the import may lose the block: see
@@ -304,7 +315,7 @@ impl<T: Table> CatalogReader<T> {
     pub fn unprotected(
         &self,
         found: impl IntoIterator<Item = (Multihash, BlockRecord)>,
-    ) -> Result<Vec<Multihash>, RowError> {
+    ) -> Result<Vec<Multihash>, ReadRowError> {
         let old = found.into_iter().filter(|(_, row)| self.predates_import(row));
         self.unpinned(old.map(|(multihash, _)| multihash).collect())
     }
@@ -314,7 +325,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unpinned(&self, multihashes: Vec<Multihash>) -> Result<Vec<Multihash>, RowError> {
+    pub fn unpinned(&self, multihashes: Vec<Multihash>) -> Result<Vec<Multihash>, ReadRowError> {
         if multihashes.is_empty() {
             return Ok(multihashes);
         }
@@ -366,18 +377,23 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The position of the view, possibly ahead of [`state`](Self::state), and the keys of its rows.
-    pub(crate) fn moment(&self, view: &dyn View) -> Result<(Position, KeySpace), RowError> {
+    pub(crate) fn moment(&self, view: &dyn View) -> Result<(Position, KeySpace), ReadRowError> {
         let (record, keys) = moment_of(view, self.group)?;
         Ok((record.map_or(Position::ZERO, |record| record.state.position), keys))
     }
 }
 
-fn page_in(view: &dyn View, keys: KeySpace, after: Option<Multihash>, limit: usize) -> Result<RowPage, RowError> {
+fn page_in(
+    view: &dyn View,
+    keys: KeySpace,
+    after: Option<Multihash>,
+    limit: usize,
+) -> Result<BlockRowPage, ReadRowError> {
     let mut rows = rows_in(view, keys, after, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
     let next = rows.last().map(|(multihash, _)| *multihash).filter(|_| more);
-    Ok(RowPage { rows, next })
+    Ok(BlockRowPage { rows, next })
 }
 
 impl<T: Table> Clone for CatalogReader<T> {

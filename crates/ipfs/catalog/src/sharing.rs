@@ -1,6 +1,6 @@
 //! Shared holds: the recursive pins hold each DAG node once, however many of them cover the DAG node.
 //!
-//! A [share](share::SharedHold) names the *referrers* of its DAG node: the held parents, and the pins with that root. A
+//! A [share](share::DagNodeHoldRecord) names the *referrers* of its DAG node: the held parents, and the pins with that root. A
 //! new pin stops at DAG nodes that are *whole*, meaning that their entire subgraph is held, and a release stops at DAG
 //! nodes with another referrer. So both cost only the difference between two versions of a DAG.
 //!

@@ -14,13 +14,13 @@ pub(crate) mod run;
 pub(crate) mod snapshot_location;
 pub(crate) mod tier;
 
-pub use crate::transfer::increment::{DumpMerger, MergeStep};
-pub use command::{BlockOffsets, ColdChange, ColdCommand};
+pub use crate::transfer::increment::{DumpMergeStep, DumpMerger};
+pub use command::{BlockOffsets, TieringChange, TieringCommand};
 pub use command_position::CommandPosition;
-pub use history::{HistoryChange, RestorePoint, RestorePointHistory};
+pub use history::{RestorePoint, RestorePointHistory, RestorePointHistoryChange};
 pub use location::{TierLocation, TieredBlock};
-pub use pack::{BlockTotals, Epoch, PackRecord, PackState};
-pub use prefix_claim::PrefixClaim;
+pub use pack::{BlockTotals, ClusterHistoryEpoch, PackRecord, PackState};
+pub use prefix_claim::BucketPrefixClaim;
 pub use reader::PackedBlock;
 pub use snapshot_location::{is_left_in_bucket, is_safe_in_bucket, without_location};
 pub use tier::{BackfillProgress, BucketTier, Checkpoint, CheckpointState, Report, TierPhase};

@@ -19,22 +19,22 @@ pub trait BlockAccess: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`AccessError`] if any block was not put. The others may be stored.
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError>;
+    /// [`BlockAccessError`] if any block was not put. The others may be stored.
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError>;
 
     /// Gets blocks; `None` for an absent block.
     ///
     /// # Errors
     ///
-    /// [`AccessError`] if any block can't be read.
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError>;
+    /// [`BlockAccessError`] if any block can't be read.
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError>;
 
     /// Whether blocks are present. The bytes aren't read.
     ///
     /// # Errors
     ///
-    /// [`AccessError`] if the presence of any block is unknown.
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError>;
+    /// [`BlockAccessError`] if the presence of any block is unknown.
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError>;
 
     /// Announces blocks that the caller will get soon. A slow source may fetch and hold them until the result is dropped.
     fn read_ahead(&self, _names: &[Multihash]) -> Option<Box<dyn Send>> {
@@ -51,7 +51,7 @@ pub trait BlockAccess: Send + Sync {
 /// An error in reading or storing blocks.
 #[derive(Clone, Debug, Error)]
 #[error("{attempt}")]
-pub struct AccessError {
+pub struct BlockAccessError {
     /// The attempted operation, such as `putting blocks`.
     pub attempt: &'static str,
     /// The implementation's own error, for callers that know the implementation.
@@ -59,7 +59,7 @@ pub struct AccessError {
     pub source: Cause,
 }
 
-impl AccessError {
+impl BlockAccessError {
     /// An error with a cause.
     pub fn new(attempt: &'static str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self { attempt, source: Arc::new(source) }
@@ -72,7 +72,7 @@ pub struct StoreAccess(pub Arc<dyn BlockStore>);
 
 /// Accepts blocks without storing them, for computing CIDs only.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct HashOnly;
+pub struct DiscardingBlockAccess;
 
 /// A stored block whose bytes don't match its multihash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -84,37 +84,37 @@ pub struct DamagedBlock {
 
 #[async_trait]
 impl BlockAccess for StoreAccess {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        self.0.put_many(&blocks).await.map_err(|source| AccessError::new("putting blocks", source))
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
+        self.0.put_many(&blocks).await.map_err(|source| BlockAccessError::new("putting blocks", source))
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let failed = "getting blocks";
-        let found = self.0.get_many(names).await.map_err(|source| AccessError::new(failed, source))?;
+        let found = self.0.get_many(names).await.map_err(|source| BlockAccessError::new(failed, source))?;
         let block = |(multihash, lookup): (&Multihash, Lookup)| match lookup {
             Lookup::Present(block) => Ok(Some(block)),
             Lookup::Absent => Ok(None),
-            Lookup::Damaged => Err(AccessError::new(failed, DamagedBlock { multihash: *multihash })),
+            Lookup::Damaged => Err(BlockAccessError::new(failed, DamagedBlock { multihash: *multihash })),
         };
         names.iter().zip(found).map(block).collect()
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        self.0.has_many(names).await.map_err(|source| AccessError::new("looking for blocks", source))
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
+        self.0.has_many(names).await.map_err(|source| BlockAccessError::new("looking for blocks", source))
     }
 }
 
 #[async_trait]
-impl BlockAccess for HashOnly {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+impl BlockAccess for DiscardingBlockAccess {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         Ok(vec![PutOutcome::Created; blocks.len()])
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         Ok(vec![None; names.len()])
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         Ok(vec![false; names.len()])
     }
 }
@@ -129,15 +129,15 @@ impl<A: BlockAccess + ?Sized> BlockAccess for &A {
         (**self).read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         (**self).put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         (**self).get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         (**self).has_blocks(names).await
     }
 }
@@ -152,15 +152,15 @@ impl<A: BlockAccess + ?Sized> BlockAccess for Arc<A> {
         (**self).read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         (**self).put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         (**self).get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         (**self).has_blocks(names).await
     }
 }

@@ -8,14 +8,14 @@ use bytes::Bytes;
 use thiserror::Error;
 use tokio::io::AsyncRead;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::chunker::Chunker;
 use crate::dag::entry::Entry;
 use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::profile::{BlockWithCid, UnixFsProfile};
 use crate::dag::unixfs_options::UnixFsOptions;
-use crate::hashing::{HashJobSize, HashQueue, PieceRead, READ_AHEAD, UploadEvent};
+use crate::hashing::{HashJobSize, HashQueue, PendingInputRead, READ_AHEAD, UploadEvent};
 use crate::memory_budget::MemoryReservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
@@ -41,7 +41,7 @@ pub enum AddError {
     Read(#[source] io::Error),
     /// The blocks can't be put.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
 }
 
 /// Adds a file, and returns the root once all blocks are stored.
@@ -52,7 +52,7 @@ pub enum AddError {
 pub async fn add<A: BlockAccess + ?Sized>(
     access: &A,
     file: impl AsyncRead + Unpin,
-    profile: Profile,
+    profile: UnixFsProfile,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<AddedFile, AddError> {
     let produce = |sink: BlockSink| async move { add_file(&sink, file, profile).await };
@@ -69,7 +69,7 @@ pub async fn add<A: BlockAccess + ?Sized>(
 pub async fn add_file(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
-    profile: Profile,
+    profile: UnixFsProfile,
 ) -> Result<AddedFile, io::Error> {
     add_file_with(sink, file, profile.into(), Metadata::NONE).await
 }
@@ -106,7 +106,7 @@ pub(crate) async fn add_file_naming(
         let piece = {
             let file = &mut file;
             let reading = pin!(async move { if rest.is_empty() { file.next_piece().await } else { Ok(rest) } });
-            let mut reading = PieceRead::new(reading);
+            let mut reading = PendingInputRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
                     UploadEvent::Hashed(leaves) => {
@@ -145,7 +145,7 @@ pub(crate) async fn add_file_naming(
 }
 
 /// Blocks, with the memory reservation that covers them until the sink has charged them.
-type ReservedBlocks = (Vec<NamedBlock>, MemoryReservation);
+type ReservedBlocks = (Vec<BlockWithCid>, MemoryReservation);
 
 fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, MemoryReservation)) -> ReservedBlocks {
     (leaves.into_iter().flat_map(|batch| builder.append(batch)).collect(), reservation)

@@ -37,19 +37,19 @@ pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     root: Cid,
     range: Range<u64>,
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
-    cat_at(ReadRate::Fast, access, root, range)
+    cat_at(ConsumerReadRate::Fast, access, root, range)
 }
 
 /// How quickly the caller takes the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReadRate {
+pub(crate) enum ConsumerReadRate {
     Fast,
     /// Nothing is read ahead.
     Slow,
 }
 
 pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
-    read_rate: ReadRate,
+    read_rate: ConsumerReadRate,
     access: A,
     root: Cid,
     range: Range<u64>,
@@ -66,7 +66,7 @@ pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
 
 struct CatState<'a, A> {
     access: A,
-    read_rate: ReadRate,
+    read_rate: ConsumerReadRate,
     budget: MemoryBudget,
     /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
     held: MemoryReservation,
@@ -132,7 +132,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         match next {
             Ok(Some(cids)) => {
                 // Read-ahead starts only once bytes are ready, so that it doesn't delay the first bytes.
-                if !self.ready.is_empty() && self.read_rate == ReadRate::Fast {
+                if !self.ready.is_empty() && self.read_rate == ConsumerReadRate::Fast {
                     self.announce(&cids);
                 }
                 self.begin_fetching(cids);
@@ -160,7 +160,7 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
             (count, bytes) = (count + 1, sum);
         }
         if let Some(mut reservation) =
-            self.budget.try_reserve(bytes).filter(|_| count > 0 && self.read_rate == ReadRate::Fast)
+            self.budget.try_reserve(bytes).filter(|_| count > 0 && self.read_rate == ConsumerReadRate::Fast)
         {
             cids.truncate(count);
             let fetching = async move {

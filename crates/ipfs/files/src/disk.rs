@@ -5,11 +5,11 @@
 //! use std::path::Path;
 //!
 //! use blockraft_files::disk::{Existing, add_path, restore};
-//! use blockraft_files::{BlockAccess, PinTarget, TreeOptions, keep};
+//! use blockraft_files::{BlockAccess, PinningBackend, TreeOptions, keep};
 //!
 //! async fn copy<K>(access: &impl BlockAccess, pins: K, pin: &K::Options) -> Result<(), Box<dyn Error>>
 //! where
-//!     K: PinTarget<Error: Error + 'static>,
+//!     K: PinningBackend<Error: Error + 'static>,
 //! {
 //!     let add = async {
 //!         let directory = add_path(access, Path::new("photos"), TreeOptions::default(), &|_| {}).await?;

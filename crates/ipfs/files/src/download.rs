@@ -10,7 +10,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use crate::access::BlockAccess;
-use crate::cat::{CatError, ReadRate, cat_at};
+use crate::cat::{CatError, ConsumerReadRate, cat_at};
 use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 
 /// As [`cat`](crate::cat()), but the budget can take the blocks back between two pieces. The caller must keep polling
@@ -25,7 +25,7 @@ where
     A: BlockAccess + Clone + 'static,
     B: BlockAccess + Clone + 'static,
 {
-    let later = Some(cat_at(ReadRate::Fast, opened, root.clone(), range.clone()).boxed());
+    let later = Some(cat_at(ConsumerReadRate::Fast, opened, root.clone(), range.clone()).boxed());
     FileDownload { later, ..FileDownload::new(access, root, range) }.into_stream()
 }
 
@@ -53,7 +53,7 @@ struct FileDownload<A> {
     read_at: Instant,
     /// The bytes after `piece`; `None` at first, and after a release.
     later: Option<PieceStream>,
-    read_rate: ReadRate,
+    read_rate: ConsumerReadRate,
     /// The total size of the consecutive blocks that a slow client has taken quickly.
     quick_bytes: usize,
     permit: Option<OwnedSemaphorePermit>,
@@ -72,7 +72,7 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
             piece,
             read_at,
             later: None,
-            read_rate: ReadRate::Fast,
+            read_rate: ConsumerReadRate::Fast,
             quick_bytes: 0,
             permit: None,
         }
@@ -97,7 +97,7 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         self.piece = Bytes::new();
         self.later = None;
         self.permit = None;
-        self.read_rate = ReadRate::Slow;
+        self.read_rate = ConsumerReadRate::Slow;
         self.quick_bytes = 0;
     }
 
@@ -113,8 +113,11 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         }
         // A slice would keep the whole block in memory until the client has taken it.
         let length = self.piece.len();
-        let lent =
-            if self.read_rate == ReadRate::Fast && length > COPY_BYTES { self.budget.lend(length) } else { None };
+        let lent = if self.read_rate == ConsumerReadRate::Fast && length > COPY_BYTES {
+            self.budget.lend(length)
+        } else {
+            None
+        };
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
@@ -131,7 +134,7 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     }
 
     async fn read(&mut self) -> Option<Result<Bytes, CatError>> {
-        if self.read_rate == ReadRate::Slow {
+        if self.read_rate == ConsumerReadRate::Slow {
             if self.range.is_empty() {
                 return None;
             } else if self.later.is_none() {
@@ -139,7 +142,7 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
             } else if self.read_at.elapsed() >= SLOW_AFTER {
                 self.quick_bytes = 0;
             } else if self.quick_bytes >= RECOVERY_BYTES {
-                self.read_rate = ReadRate::Fast;
+                self.read_rate = ConsumerReadRate::Fast;
                 self.later = None;
                 self.permit = None;
             }

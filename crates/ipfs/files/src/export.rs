@@ -10,15 +10,15 @@ use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::cat::CatError;
 use crate::dag::car::CarEncoder;
 use crate::dag::links::LinksLimits;
-use crate::dag::walk::{DagWalk, DuplicatePolicy, UnknownCodecs, WalkOptions, WalkVisit};
+use crate::dag::walk::{DagWalk, DuplicatePolicy, UnknownCodecPolicy, VisitedBlock, WalkOptions};
 use crate::download::download_block;
 use crate::fetch::{AbsentBlock, FetchError};
-pub use crate::walk::BlockRecord;
-use crate::walk::{VisitError, WalkDriver, parking};
+pub use crate::walk::ExportedCidSet;
+use crate::walk::{DagVisitError, WalkDriver, parking};
 use crate::writing::WriteProgress;
 
 /// A summary of a finished CAR export.
@@ -39,11 +39,11 @@ pub enum ExportError {
     Absent(#[source] AbsentBlock),
     /// The DAG can't be read.
     #[error(transparent)]
-    Visit(#[from] VisitError),
+    Visit(#[from] DagVisitError),
     /// The file can't be written.
     #[error("writing the CAR file")]
     Write(#[source] io::Error),
-    /// The [`BlockRecord`] or a temporary file failed.
+    /// The [`ExportedCidSet`] or a temporary file failed.
     #[error("recording the exported blocks")]
     Record(#[source] io::Error),
 }
@@ -77,7 +77,7 @@ pub async fn export_large<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
     file: impl AsyncWrite + Unpin,
-    record: &mut dyn BlockRecord,
+    record: &mut dyn ExportedCidSet,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<ExportSummary, ExportError> {
     write_dag(access, roots, file, LinksLimits::NONE, Some(record), watch).await
@@ -98,7 +98,7 @@ pub fn export_pieces<A: BlockAccess + Clone + 'static>(
         let bytes = download_block(access.clone(), name, bytes).map_err(|error| match error {
             CatError::Fetch(FetchError::Absent(absent)) => ExportError::Absent(absent),
             CatError::Fetch(FetchError::Access(error)) => ExportError::Visit(error.into()),
-            CatError::File(error) => ExportError::Visit(AccessError::new("reading a block again", error).into()),
+            CatError::File(error) => ExportError::Visit(BlockAccessError::new("reading a block again", error).into()),
         });
         Ok::<_, ExportError>(stream::iter([Ok(head)]).chain(bytes))
     });
@@ -106,16 +106,20 @@ pub fn export_pieces<A: BlockAccess + Clone + 'static>(
 }
 
 fn walk(roots: Vec<Cid>, links: LinksLimits) -> DagWalk {
-    let options =
-        WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
+    let options = WalkOptions {
+        unknown_codecs: UnknownCodecPolicy::Leaves,
+        links,
+        parallel: BLOCKS_AHEAD,
+        ..WalkOptions::default()
+    };
     DagWalk::new(roots, options).by_cid()
 }
 
-fn block_of(visit: Result<WalkVisit, VisitError>) -> Result<(Cid, Block), ExportError> {
+fn block_of(visit: Result<VisitedBlock, DagVisitError>) -> Result<(Cid, Block), ExportError> {
     match visit {
-        Ok(WalkVisit::Block { cid, block, .. }) => Ok((cid, block)),
-        Ok(WalkVisit::Missing { cid, .. }) => Err(ExportError::Absent(AbsentBlock { cid })),
-        Err(VisitError::Record(error)) => {
+        Ok(VisitedBlock::Block { cid, block, .. }) => Ok((cid, block)),
+        Ok(VisitedBlock::Missing { cid, .. }) => Err(ExportError::Absent(AbsentBlock { cid })),
+        Err(DagVisitError::Record(error)) => {
             Err(ExportError::Record(Arc::try_unwrap(error).unwrap_or_else(io::Error::other)))
         }
         Err(error) => Err(error.into()),
@@ -127,7 +131,7 @@ async fn write_dag<A: BlockAccess + Clone>(
     roots: Vec<Cid>,
     mut file: impl AsyncWrite + Unpin,
     links: LinksLimits,
-    mut record: Option<&mut dyn BlockRecord>,
+    mut record: Option<&mut dyn ExportedCidSet>,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<ExportSummary, ExportError> {
     let (mut encoder, header) = CarEncoder::begin(&roots);

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, Cid, Multihash};
 use thiserror::Error;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::step::Step;
 
 /// Why a needed block couldn't be fetched.
@@ -15,7 +15,7 @@ pub enum FetchError {
     Absent(#[source] AbsentBlock),
     /// The blocks can't be read.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
 }
 
 /// A linked block that the store lacks.

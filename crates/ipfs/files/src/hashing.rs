@@ -56,7 +56,7 @@ impl<T: Send + 'static> HashQueue<T> {
     /// The result of the oldest job, or else of `reading`. A stalled sender delays no result.
     pub(crate) async fn next_or<F: Future<Output = P> + Unpin, P>(
         &mut self,
-        reading: &mut PieceRead<F, P>,
+        reading: &mut PendingInputRead<F, P>,
     ) -> UploadEvent<T, P> {
         poll_fn(|context| {
             if let Poll::Ready(Some(hashed)) = self.jobs.poll_next_unpin(context) {
@@ -82,13 +82,13 @@ impl<T: Send + 'static> HashQueue<T> {
 }
 
 /// The read of one piece.
-pub(crate) struct PieceRead<F, P> {
+pub(crate) struct PendingInputRead<F, P> {
     future: F,
     has_begun: bool,
     piece: Option<P>,
 }
 
-impl<F: Future<Output = P> + Unpin, P> PieceRead<F, P> {
+impl<F: Future<Output = P> + Unpin, P> PendingInputRead<F, P> {
     pub(crate) const fn new(future: F) -> Self {
         Self { future, has_begun: false, piece: None }
     }

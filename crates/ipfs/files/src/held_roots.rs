@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::links::links;
-use crate::missing::{MissingError, MissingLimits, missing};
+use crate::missing::{MissingBlockSearchError, MissingBlockSearchLimits, missing};
 use crate::writing::{Written, put};
 
 /// The blocks of the first [`ROOTS_MAX`] roots.
 #[derive(Debug, Default)]
-pub(crate) struct HeldRoots {
+pub(crate) struct BufferedRootBlocks {
     names: Vec<Multihash>,
     /// In the order of the file, each block once.
-    held: Vec<HeldRoot>,
+    held: Vec<BufferedRootBlock>,
 }
 
 #[derive(Debug)]
-struct HeldRoot {
+struct BufferedRootBlock {
     block: Block,
     /// Further copies in the file.
     repeated: u64,
@@ -26,7 +26,7 @@ struct HeldRoot {
     lacks: Option<Vec<Multihash>>,
 }
 
-impl HeldRoots {
+impl BufferedRootBlocks {
     pub(crate) fn new(roots: &[Cid]) -> Self {
         let mut names = Vec::new();
         for name in roots.iter().filter_map(Cid::multihash) {
@@ -44,7 +44,7 @@ impl HeldRoots {
         }
         match self.held.iter_mut().find(|held| held.block.multihash() == block.multihash()) {
             Some(held) => held.repeated += 1,
-            None => self.held.push(HeldRoot { block, repeated: 0, lacks: None }),
+            None => self.held.push(BufferedRootBlock { block, repeated: 0, lacks: None }),
         }
         None
     }
@@ -56,14 +56,14 @@ impl HeldRoots {
         mut self,
         access: &A,
         roots: &[Cid],
-    ) -> Result<Written, AccessError> {
+    ) -> Result<Written, BlockAccessError> {
         if self.held.len() > 1 {
             for held in &mut self.held {
                 held.lacks = absent_below(access, &held.block, roots).await?;
             }
         }
         let mut written = Written::default();
-        while let Some(HeldRoot { block, repeated, .. }) = self.take_innermost() {
+        while let Some(BufferedRootBlock { block, repeated, .. }) = self.take_innermost() {
             let bytes = repeated * block.bytes().len() as u64;
             written += Written { created: 0, present: repeated, bytes };
             written += put(access, vec![block]).await?;
@@ -73,9 +73,9 @@ impl HeldRoots {
 
     /// Takes a root without a held root below. Roots with unknown DAGs follow, from the end of the file to its
     /// beginning.
-    fn take_innermost(&mut self) -> Option<HeldRoot> {
+    fn take_innermost(&mut self) -> Option<BufferedRootBlock> {
         let is_held = |name: &Multihash| self.held.iter().any(|held| held.block.multihash() == name);
-        let is_ready = |held: &HeldRoot| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
+        let is_ready = |held: &BufferedRootBlock| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
         let ready = self.held.iter().rposition(is_ready);
         match ready.or_else(|| self.held.iter().rposition(|held| held.lacks.is_none())) {
             Some(index) => Some(self.held.remove(index)),
@@ -89,8 +89,8 @@ async fn absent_below<A: BlockAccess + ?Sized>(
     access: &A,
     block: &Block,
     roots: &[Cid],
-) -> Result<Option<Vec<Multihash>>, AccessError> {
-    let limits = MissingLimits { blocks_max: SEARCHED_MAX, ..MissingLimits::default() };
+) -> Result<Option<Vec<Multihash>>, BlockAccessError> {
+    let limits = MissingBlockSearchLimits { blocks_max: SEARCHED_MAX, ..MissingBlockSearchLimits::default() };
     let codecs: BTreeSet<Codec> =
         roots.iter().filter(|root| root.multihash() == Some(block.multihash())).map(Cid::codec).collect();
     let mut below = Vec::new();
@@ -100,8 +100,8 @@ async fn absent_below<A: BlockAccess + ?Sized>(
     }
     match missing(access, &below, limits).await {
         Ok(found) => Ok(Some(found.missing.iter().filter_map(Cid::multihash).copied().collect())),
-        Err(MissingError::Access(error)) => Err(error),
-        Err(MissingError::Links { .. } | MissingError::TooLarge { .. }) => Ok(None),
+        Err(MissingBlockSearchError::Access(error)) => Err(error),
+        Err(MissingBlockSearchError::Links { .. } | MissingBlockSearchError::TooLarge { .. }) => Ok(None),
     }
 }
 

@@ -7,10 +7,10 @@ use blockraft_blocks::{Block, Cid};
 use thiserror::Error;
 use tokio::io::AsyncRead;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::car::{CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections};
-use crate::hashing::{HashJobSize, HashQueue, PieceRead, READ_AHEAD, UploadEvent};
-use crate::held_roots::HeldRoots;
+use crate::hashing::{HashJobSize, HashQueue, PendingInputRead, READ_AHEAD, UploadEvent};
+use crate::held_roots::BufferedRootBlocks;
 use crate::upload_reader::{PIECE_BYTES, UploadReader};
 use crate::writing::{BlockSink, WriteProgress, Written, write};
 
@@ -39,7 +39,7 @@ pub enum ImportError {
     Verify(#[from] VerifySectionError),
     /// The blocks can't be put.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
 }
 
 /// Puts all blocks of `file`, in constant memory: many small blocks share a request, and blocks are hashed in parallel.
@@ -73,10 +73,10 @@ async fn read(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
     options: CarOptions,
-) -> Result<(Vec<Cid>, HeldRoots), ImportError> {
+) -> Result<(Vec<Cid>, BufferedRootBlocks), ImportError> {
     let mut decoder = CarDecoder::new(options);
     let mut roots = Vec::new();
-    let mut held = HeldRoots::default();
+    let mut held = BufferedRootBlocks::default();
     let mut hashing = HashQueue::within(&READ_AHEAD);
     let mut file = UploadReader::new(file, sink, PIECE_BYTES);
     let mut read_bytes = 0_u64;
@@ -84,7 +84,7 @@ async fn read(
     let ended = loop {
         let piece = {
             let reading = pin!(file.next_piece());
-            let mut reading = PieceRead::new(reading);
+            let mut reading = PendingInputRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
                     UploadEvent::Hashed((verified, _reservation)) => {
@@ -107,7 +107,7 @@ async fn read(
         let decoded = loop {
             match decoder.next_item() {
                 Ok(Some(CarItem::Header(header))) => {
-                    held = HeldRoots::new(&header.roots);
+                    held = BufferedRootBlocks::new(&header.roots);
                     roots = header.roots;
                 }
                 Ok(Some(CarItem::Section(section))) => sections.push(section),
@@ -155,7 +155,7 @@ fn verify(mut sections: Vec<CarSection>) -> VerifiedBlocks {
 async fn put(
     sink: &BlockSink,
     (blocks, ended): VerifiedBlocks,
-    held: &mut HeldRoots,
+    held: &mut BufferedRootBlocks,
 ) -> Result<(), VerifySectionError> {
     for (_, block) in blocks {
         if let Some(block) = held.hold(block) {

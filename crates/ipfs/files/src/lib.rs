@@ -23,13 +23,13 @@
 //!
 //! use blockraft_blocks::MemoryStore;
 //! use blockraft_files::{StoreAccess, add, cat};
-//! use blockraft_files::dag::profile::Profile;
+//! use blockraft_files::dag::profile::UnixFsProfile;
 //! use futures::TryStreamExt;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let access = StoreAccess(Arc::new(MemoryStore::new()));
-//! let file = add(&access, &b"hello world"[..], Profile::default(), &|_| {}).await?;
+//! let file = add(&access, &b"hello world"[..], UnixFsProfile::default(), &|_| {}).await?;
 //! assert_eq!(file.cid.to_string(), "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e");
 //!
 //! let pieces: Vec<_> = cat(&access, file.cid, 6..11).try_collect().await?;
@@ -58,6 +58,7 @@ mod decoding;
 #[cfg(unix)]
 pub mod disk;
 mod download;
+mod error_kinds;
 pub mod export;
 pub mod fetch;
 mod hashing;
@@ -66,7 +67,6 @@ pub mod import;
 pub mod inline_root;
 #[doc(hidden)]
 pub mod internal;
-mod kinds;
 mod link_stack;
 pub mod list;
 mod memory_budget;
@@ -81,20 +81,20 @@ mod upload_reader;
 pub mod walk;
 pub mod writing;
 
-pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
+pub use access::{BlockAccess, BlockAccessError, DiscardingBlockAccess, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file, add_file_with};
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use cat::{CatError, cat};
-pub use export::{BlockRecord, ExportError, ExportSummary, export, export_large};
+pub use export::{ExportError, ExportSummary, ExportedCidSet, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
 pub use import::{ImportError, ImportSummary, import};
 pub use inline_root::inlines_links;
 pub use list::{ListError, list};
-pub use missing::{BlockAvailability, MissingError, MissingLimits, missing};
-pub use pinning_import::{PinTarget, PinningImport, keep};
-pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
+pub use missing::{BlockAvailability, MissingBlockSearchError, MissingBlockSearchLimits, missing};
+pub use pinning_import::{PinningBackend, PinningImport, keep};
+pub use resolve::{Content, OpenRootError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
-pub use walk::{VisitError, visits};
+pub use walk::{DagVisitError, visits};
 pub use writing::{BlockSink, WriteProgress, Written, write};
 
 #[cfg(test)]

@@ -39,7 +39,7 @@ mod tree;
 
 pub use change::{Change, CopySource, WriteOptions, WrittenFile};
 pub use cid_format::CidFormat;
-pub use draft::{MfsDraft, StoredDraft, checked_root};
+pub use draft::{MfsDraft, StoredMfsDraft, checked_root};
 pub use error::MfsError;
 pub use path::{MfsPath, ParseMfsPathError};
 pub use stat::MfsStat;

@@ -6,22 +6,22 @@ use blockraft_blocks::{Cid, CidTarget, Codec, Multihash};
 use futures::future::try_join;
 use thiserror::Error;
 
-use crate::access::{AccessError, BlockAccess};
-use crate::dag::links::{LinksError, LinksLimits, links};
+use crate::access::{BlockAccess, BlockAccessError};
+use crate::dag::links::{LinksLimits, ReadLinksError, links};
 
 /// The blocks of a DAG, present and missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BlockAvailability {
     /// Blocks that are present. In a large DAG, a leaf with several links to it may count several times.
     pub present: u64,
-    /// Linked blocks that are absent, up to [`missing_max`](MissingLimits::missing_max). If there are none, the DAG is
+    /// Linked blocks that are absent, up to [`missing_max`](MissingBlockSearchLimits::missing_max). If there are none, the DAG is
     /// complete.
     pub missing: Vec<Cid>,
 }
 
 /// Budgets of a search for missing blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MissingLimits {
+pub struct MissingBlockSearchLimits {
     /// The maximum number of blocks to read. The search remembers each: about 100 bytes. Leaves (raw, cbor, json) don't
     /// count.
     pub blocks_max: usize,
@@ -34,17 +34,17 @@ pub struct MissingLimits {
 /// Why a search for missing blocks failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum MissingError {
+pub enum MissingBlockSearchError {
     /// The blocks can't be looked for.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
     /// A block without readable links.
     #[error("the links of {cid} can't be read")]
     Links {
         /// The block.
         cid: Box<Cid>,
         /// The cause.
-        source: LinksError,
+        source: ReadLinksError,
     },
     /// The DAG has too many blocks.
     #[error("the DAG has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
@@ -60,12 +60,12 @@ pub enum MissingError {
 ///
 /// # Errors
 ///
-/// [`MissingError`].
+/// [`MissingBlockSearchError`].
 pub async fn missing<A: BlockAccess + ?Sized>(
     access: &A,
     roots: &[Cid],
-    limits: MissingLimits,
-) -> Result<BlockAvailability, MissingError> {
+    limits: MissingBlockSearchLimits,
+) -> Result<BlockAvailability, MissingBlockSearchError> {
     let mut search = MissingBlockSearch {
         limits,
         seen: BTreeSet::new(),
@@ -116,7 +116,7 @@ pub async fn missing<A: BlockAccess + ?Sized>(
 }
 
 struct MissingBlockSearch {
-    limits: MissingLimits,
+    limits: MissingBlockSearchLimits,
     /// All nodes so far.
     seen: BTreeSet<(Multihash, Codec)>,
     /// A forgotten leaf costs one more presence check, whereas a forgotten node would cost its whole DAG.
@@ -128,7 +128,7 @@ struct MissingBlockSearch {
 }
 
 impl MissingBlockSearch {
-    fn add(&mut self, cid: Cid) -> Result<(), MissingError> {
+    fn add(&mut self, cid: Cid) -> Result<(), MissingBlockSearchError> {
         // Identity CIDs may hold links to further identity CIDs, each shorter than the last.
         let mut pending = vec![cid];
         while let Some(cid) = pending.pop() {
@@ -153,19 +153,19 @@ impl MissingBlockSearch {
             }
             let blocks_max = self.limits.blocks_max;
             if self.seen.len() > blocks_max {
-                return Err(MissingError::TooLarge { blocks_max });
+                return Err(MissingBlockSearchError::TooLarge { blocks_max });
             }
             self.nodes.push(cid);
         }
         Ok(())
     }
 
-    fn follow(&mut self, cid: &Cid, bytes: &[u8]) -> Result<(), MissingError> {
+    fn follow(&mut self, cid: &Cid, bytes: &[u8]) -> Result<(), MissingBlockSearchError> {
         self.links(cid, bytes)?.into_iter().try_for_each(|link| self.add(link))
     }
 
-    fn links(&self, cid: &Cid, bytes: &[u8]) -> Result<Vec<Cid>, MissingError> {
-        let failed = |source| MissingError::Links { cid: Box::new(cid.clone()), source };
+    fn links(&self, cid: &Cid, bytes: &[u8]) -> Result<Vec<Cid>, MissingBlockSearchError> {
+        let failed = |source| MissingBlockSearchError::Links { cid: Box::new(cid.clone()), source };
         links(cid.codec(), bytes, self.limits.links).map_err(failed)
     }
 }
@@ -178,7 +178,7 @@ fn names(cids: &[Cid]) -> Vec<Multihash> {
     cids.iter().filter_map(|cid| cid.multihash().copied()).collect()
 }
 
-impl Default for MissingLimits {
+impl Default for MissingBlockSearchLimits {
     /// 4 million blocks, 1,000 missing ones.
     fn default() -> Self {
         Self { blocks_max: 4 << 20, missing_max: 1_000, links: LinksLimits::WIDE }

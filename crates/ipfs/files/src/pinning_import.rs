@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 /// The imports and pins of a cluster. The pin sets of a node and of a client implement the trait.
 #[async_trait]
-pub trait PinTarget: Send + Sync {
+pub trait PinningBackend: Send + Sync {
     /// An open import. Dropping the value ends the import in the background.
     type Import: Send + Sync;
     /// How to pin.
@@ -39,14 +39,14 @@ pub trait PinTarget: Send + Sync {
 ///
 /// # Errors
 ///
-/// The error of `write`, or the first error of the `PinTarget`. Pins that were set until then stay.
+/// The error of `write`, or the first error of the `PinningBackend`. Pins that were set until then stay.
 pub async fn keep<K, T, E>(
     pin_target: K,
     options: &K::Options,
     write: impl Future<Output = Result<(T, Vec<Cid>), E>>,
 ) -> Result<T, E>
 where
-    K: PinTarget,
+    K: PinningBackend,
     E: From<K::Error>,
 {
     let pinning = PinningImport::begin(pin_target).await?;
@@ -62,17 +62,17 @@ where
 
 /// The steps of [`keep()`], for callers that report each pin. Dropping the value ends the import in the background.
 #[derive(Debug)]
-pub struct PinningImport<K: PinTarget> {
+pub struct PinningImport<K: PinningBackend> {
     pin_target: K,
     import: K::Import,
 }
 
-impl<K: PinTarget> PinningImport<K> {
+impl<K: PinningBackend> PinningImport<K> {
     /// Opens the import. Call this function before the first put, and before asking which blocks are present.
     ///
     /// # Errors
     ///
-    /// As [`PinTarget::open_import`].
+    /// As [`PinningBackend::open_import`].
     pub async fn begin(pin_target: K) -> Result<Self, K::Error> {
         Ok(Self { import: pin_target.open_import().await?, pin_target })
     }

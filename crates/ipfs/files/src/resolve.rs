@@ -44,7 +44,7 @@ pub enum Content {
 /// Why a root can't be opened as a file, directory or symlink.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum OpenError {
+pub enum OpenRootError {
     /// The root is absent or unreadable.
     #[error(transparent)]
     Fetch(#[from] FetchError),
@@ -74,8 +74,8 @@ pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> 
 ///
 /// # Errors
 ///
-/// [`OpenError`] if the root is absent, or isn't UnixFS.
-pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Content, OpenError> {
+/// [`OpenRootError`] if the root is absent, or isn't UnixFS.
+pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Content, OpenRootError> {
     Ok(open_with_metadata(access, cid).await?.0)
 }
 
@@ -87,7 +87,7 @@ pub async fn open<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Cont
 pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
     access: &A,
     cid: &Cid,
-) -> Result<(Content, Metadata), OpenError> {
+) -> Result<(Content, Metadata), OpenRootError> {
     let bytes = match cid.target() {
         CidTarget::Inline(bytes) => bytes.clone(),
         CidTarget::Stored(_) => {
@@ -106,7 +106,7 @@ pub async fn open_with_metadata<A: BlockAccess + ?Sized>(
         UnixFsKind::File | UnixFsKind::Raw => Content::File { bytes: message.file_size.unwrap_or(0) },
         UnixFsKind::Directory | UnixFsKind::HamtShard => Content::Directory,
         UnixFsKind::Symlink => Content::Symlink { target: message.data.unwrap_or_default() },
-        kind @ UnixFsKind::Metadata => return Err(OpenError::Kind { cid: cid.clone(), kind }),
+        kind @ UnixFsKind::Metadata => return Err(OpenRootError::Kind { cid: cid.clone(), kind }),
     };
     Ok((content, metadata))
 }

@@ -11,9 +11,9 @@ use futures::{FutureExt, Stream, StreamExt, poll, stream};
 use thiserror::Error;
 use tokio::time::Instant;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::cid_map::CidMap;
-use crate::dag::walk::{DagWalk, DuplicatePolicy, WalkError, WalkOptions, WalkVisit};
+use crate::dag::walk::{DagWalk, DuplicatePolicy, VisitedBlock, WalkError, WalkOptions};
 use crate::decoding::{decode_offloaded, decoding_cost};
 use crate::link_stack::LinkStack;
 use crate::memory_budget::MemoryReservation;
@@ -21,10 +21,10 @@ use crate::memory_budget::MemoryReservation;
 /// Why a walk ended early.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum VisitError {
+pub enum DagVisitError {
     /// Blocks can't be read.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
     /// A block without readable links, or a spent budget.
     #[error(transparent)]
     Walk(#[from] WalkError),
@@ -33,8 +33,8 @@ pub enum VisitError {
     Record(#[source] Arc<io::Error>),
 }
 
-fn record_failed(error: io::Error) -> VisitError {
-    VisitError::Record(Arc::new(error))
+fn record_failed(error: io::Error) -> DagVisitError {
+    DagVisitError::Record(Arc::new(error))
 }
 
 /// Visits all blocks reachable from `roots`, in the order of the links. Blocks are fetched ahead, within the limits of
@@ -43,7 +43,7 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     access: A,
     roots: Vec<Cid>,
     options: WalkOptions,
-) -> impl Stream<Item = Result<WalkVisit, VisitError>> + Send + Unpin + 'a {
+) -> impl Stream<Item = Result<VisitedBlock, DagVisitError>> + Send + Unpin + 'a {
     let next = |visits: Option<WalkDriver<'a, A>>| async move {
         let mut visits = visits?;
         match visits.next().await {
@@ -61,7 +61,7 @@ pub fn visits_large<A: BlockAccess + Clone + 'static>(
     access: A,
     roots: Vec<Cid>,
     options: WalkOptions,
-) -> impl Stream<Item = Result<WalkVisit, VisitError>> + Send + Unpin + 'static {
+) -> impl Stream<Item = Result<VisitedBlock, DagVisitError>> + Send + Unpin + 'static {
     parking(access, DagWalk::new(roots, options), options.repeats)
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn parking<A: BlockAccess + Clone + 'static>(
     access: A,
     walk: DagWalk,
     repeats: DuplicatePolicy,
-) -> BoxStream<'static, Result<WalkVisit, VisitError>> {
+) -> BoxStream<'static, Result<VisitedBlock, DagVisitError>> {
     let seen = (repeats == DuplicatePolicy::Skipped).then(|| CidMap::new(&access.memory_budget()));
     let park = |mut visits: WalkDriver<'static, A>| {
         visits.memory.resize(visits.walk.memory_bytes());
@@ -95,7 +95,7 @@ pub(crate) fn parking<A: BlockAccess + Clone + 'static>(
 /// The CIDs that [`export_large`](crate::export_large) has written, for example in a temporary file.
 ///
 /// The task of the export calls it for every block, so a call must be short.
-pub trait BlockRecord: Send {
+pub trait ExportedCidSet: Send {
     /// Adds a CID, and tells whether it is new. A new CID must never be taken for a known one.
     ///
     /// # Errors
@@ -104,7 +104,7 @@ pub trait BlockRecord: Send {
     fn insert(&mut self, cid: &Cid) -> io::Result<bool>;
 }
 
-impl BlockRecord for CidMap {
+impl ExportedCidSet for CidMap {
     fn insert(&mut self, cid: &Cid) -> io::Result<bool> {
         self.add(cid)
     }
@@ -127,7 +127,7 @@ pub(crate) struct WalkDriver<'a, A> {
     memory: MemoryReservation,
 }
 
-type FetchResult = Result<(Vec<(Multihash, Option<Block>)>, MemoryReservation), AccessError>;
+type FetchResult = Result<(Vec<(Multihash, Option<Block>)>, MemoryReservation), BlockAccessError>;
 
 impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     pub(crate) fn new(access: A, walk: DagWalk) -> Self {
@@ -162,13 +162,16 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         Self { spilled: Some(LinkStack::default()), ..self }
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<WalkVisit>, VisitError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<VisitedBlock>, DagVisitError> {
         let visit = self.advance().await?;
         self.finish(visit).await
     }
 
     /// The next visit of a CID that isn't in `record` yet. `record` replaces the walk's own set of visited CIDs.
-    pub(crate) async fn next_new(&mut self, record: &mut dyn BlockRecord) -> Result<Option<WalkVisit>, VisitError> {
+    pub(crate) async fn next_new(
+        &mut self,
+        record: &mut dyn ExportedCidSet,
+    ) -> Result<Option<VisitedBlock>, DagVisitError> {
         loop {
             let visit = self.advance().await?;
             self.remembered += 1;
@@ -176,7 +179,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
                 self.walk.forget();
                 self.remembered = 0;
             }
-            if let Some(WalkVisit::Block { cid, links, .. }) = &visit
+            if let Some(VisitedBlock::Block { cid, links, .. }) = &visit
                 && !record.insert(cid).map_err(record_failed)?
             {
                 self.walk.prune(links);
@@ -186,7 +189,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         }
     }
 
-    async fn advance(&mut self) -> Result<Option<WalkVisit>, VisitError> {
+    async fn advance(&mut self) -> Result<Option<VisitedBlock>, DagVisitError> {
         loop {
             self.unspill().map_err(record_failed)?;
             // Requests make progress only when polled, so poll all of them to keep them running while the caller uses
@@ -221,10 +224,10 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     }
 
     /// Spills the links that `visit` has added, and charges what stays in memory until the next call.
-    async fn finish(&mut self, mut visit: Option<WalkVisit>) -> Result<Option<WalkVisit>, VisitError> {
+    async fn finish(&mut self, mut visit: Option<VisitedBlock>) -> Result<Option<VisitedBlock>, DagVisitError> {
         self.slow_visits = self.slow_visits.saturating_sub(1);
         let mut visit_bytes = 0;
-        if let Some(WalkVisit::Block { block, links, .. }) = &mut visit {
+        if let Some(VisitedBlock::Block { block, links, .. }) = &mut visit {
             visit_bytes = block.bytes().len();
             if self.spilled.is_some() {
                 *links = Vec::new();
@@ -255,7 +258,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         Ok(())
     }
 
-    fn take(&mut self, fetched: FetchResult) -> Result<(), AccessError> {
+    fn take(&mut self, fetched: FetchResult) -> Result<(), BlockAccessError> {
         let (blocks, estimate) = fetched?;
         for (multihash, block) in blocks {
             match block {
@@ -301,7 +304,7 @@ const REQUEST_BLOCKS_MAX: usize = 16;
 /// A block is expected to be as long as the longest so far, and at least as long as a default chunk.
 const BLOCK_BYTES_MIN: usize = 256 << 10;
 
-/// The maximum number of visits kept in memory when the walk also has a [`BlockRecord`]. A link to a forgotten block
+/// The maximum number of visits kept in memory when the walk also has an [`ExportedCidSet`]. A link to a forgotten block
 /// costs one more read.
 const REMEMBERED_MAX: usize = 8_192;
 

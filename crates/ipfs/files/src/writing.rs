@@ -10,7 +10,7 @@ use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::memory_budget::{MemoryBudget, MemoryReservation};
 
 /// The receiver of a producer's blocks; made by [`write()`].
@@ -18,12 +18,12 @@ use crate::memory_budget::{MemoryBudget, MemoryReservation};
 pub struct BlockSink {
     batch: Arc<Mutex<PendingBlocks>>,
     batches: mpsc::Sender<Vec<Block>>,
-    unstored: Arc<UnstoredBytes>,
+    unstored: Arc<PendingBlockReservation>,
 }
 
 /// The charge for blocks, from their arrival in the sink until the store confirms them.
 #[derive(Debug)]
-struct UnstoredBytes {
+struct PendingBlockReservation {
     budget: MemoryBudget,
     charge: Mutex<MemoryReservation>,
     stored: Notify,
@@ -64,12 +64,12 @@ struct PendingBlocks {
 ///
 /// # Errors
 ///
-/// [`AccessError`] as soon as a put fails; `produce` is cancelled then.
+/// [`BlockAccessError`] as soon as a put fails; `produce` is cancelled then.
 pub async fn write<A, F, P>(
     access: &A,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
     produce: P,
-) -> Result<(F::Output, Written), AccessError>
+) -> Result<(F::Output, Written), BlockAccessError>
 where
     A: BlockAccess + ?Sized,
     F: Future,
@@ -78,7 +78,8 @@ where
     let (sender, receiver) = mpsc::channel(1);
     let batch = Arc::new(Mutex::new(PendingBlocks::default()));
     let budget = access.memory_budget();
-    let unstored = Arc::new(UnstoredBytes { charge: Mutex::new(budget.charge(0)), budget, stored: Notify::new() });
+    let unstored =
+        Arc::new(PendingBlockReservation { charge: Mutex::new(budget.charge(0)), budget, stored: Notify::new() });
     let sink = BlockSink { batch: Arc::clone(&batch), batches: sender.clone(), unstored: Arc::clone(&unstored) };
     let producing = produce(sink);
     let producing = async move {
@@ -135,7 +136,7 @@ impl BlockSink {
     }
 }
 
-impl UnstoredBytes {
+impl PendingBlockReservation {
     fn bytes(&self) -> usize {
         self.charge.lock().bytes()
     }
@@ -179,8 +180,8 @@ async fn put_all<A: BlockAccess + ?Sized>(
     access: &A,
     watch: &(dyn Fn(WriteProgress) + Send + Sync),
     batches: mpsc::Receiver<Vec<Block>>,
-    unstored: &UnstoredBytes,
-) -> Result<Written, AccessError> {
+    unstored: &PendingBlockReservation,
+) -> Result<Written, BlockAccessError> {
     let batches = stream::unfold(batches, |mut batches| async move { Some((batches.recv().await?, batches)) });
     let puts = batches.map(|blocks| put(access, blocks)).buffer_unordered(REQUESTS_MAX);
     let mut puts = std::pin::pin!(puts);
@@ -195,7 +196,7 @@ async fn put_all<A: BlockAccess + ?Sized>(
 }
 
 /// Puts blocks with one request.
-pub(crate) async fn put<A: BlockAccess + ?Sized>(access: &A, blocks: Vec<Block>) -> Result<Written, AccessError> {
+pub(crate) async fn put<A: BlockAccess + ?Sized>(access: &A, blocks: Vec<Block>) -> Result<Written, BlockAccessError> {
     let bytes = blocks.iter().map(|block| block.bytes().len() as u64).sum();
     let outcomes = access.put_blocks(blocks).await?;
     let created = outcomes.iter().filter(|outcome| **outcome == PutOutcome::Created).count() as u64;

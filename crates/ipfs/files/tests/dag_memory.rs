@@ -5,7 +5,7 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::dag::car::{CarDecoder, CarEncoder, CarItem, CarOptions};
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::profile::{LeafFormat, UnixFsProfile};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]
@@ -20,7 +20,8 @@ fn memory_stays_within_its_limits() {
 
 fn a_chunk_is_copied_into_its_leaf_only_once() {
     let chunk_bytes = 1 << 20;
-    let mut builder = FileBuilder::new(Profile { chunk_bytes, leaves: LeafFormat::DagPb, ..Profile::default() });
+    let mut builder =
+        FileBuilder::new(UnixFsProfile { chunk_bytes, leaves: LeafFormat::DagPb, ..UnixFsProfile::default() });
     let batch = builder.cut(vec![7_u8; chunk_bytes]).pop().expect("a whole chunk");
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();

@@ -3,8 +3,8 @@
 //! A program of its own, since the memory of all threads is measured.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_files::dag::profile::Profile;
-use blockraft_files::{AddedFile, BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
+use blockraft_files::dag::profile::UnixFsProfile;
+use blockraft_files::{AddedFile, BlockSink, DiscardingBlockAccess, TreeBuilder, TreeOptions, write};
 use peak_alloc::PeakAlloc;
 
 #[global_allocator]
@@ -13,8 +13,8 @@ static MEMORY: PeakAlloc = PeakAlloc;
 #[tokio::test]
 async fn a_flat_directory_takes_the_same_memory_per_file_at_any_size() {
     let cid = &Block::hash(HashCode::Sha2_256, "file").cid(Codec::RAW);
-    let options =
-        TreeOptions::new(Profile { directory_bytes_max: 0, ..Profile::default() }).list_directories_last(true);
+    let options = TreeOptions::new(UnixFsProfile { directory_bytes_max: 0, ..UnixFsProfile::default() })
+        .list_directories_last(true);
     for files in [2_500, 20_000] {
         let before = MEMORY.current_usage();
         MEMORY.reset_peak_usage();
@@ -26,7 +26,7 @@ async fn a_flat_directory_takes_the_same_memory_per_file_at_any_size() {
             }
             tree.finish().await.unwrap().entries.len()
         };
-        assert_eq!(write(&HashOnly, &|_| {}, produce).await.unwrap().0, files + 1);
+        assert_eq!(write(&DiscardingBlockAccess, &|_| {}, produce).await.unwrap().0, files + 1);
         let per_file = (MEMORY.peak_usage() - before) / files;
         assert!(per_file < 850, "{per_file} bytes for each of {files} files");
     }

@@ -6,8 +6,8 @@ use std::task::{Context, Poll};
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
 use blockraft_files::dag::car::{CarEncoder, CarOptions};
-use blockraft_files::dag::profile::Profile;
-use blockraft_files::{AccessError, BlockAccess, add, import};
+use blockraft_files::dag::profile::UnixFsProfile;
+use blockraft_files::{BlockAccess, BlockAccessError, add, import};
 use peak_alloc::PeakAlloc;
 use tokio::io::{AsyncRead, ReadBuf};
 
@@ -19,18 +19,18 @@ struct Dropping;
 
 #[async_trait]
 impl BlockAccess for Dropping {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
         Ok(vec![PutOutcome::Created; blocks.len()])
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         Ok(vec![None; names.len()])
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         Ok(vec![false; names.len()])
     }
 }
@@ -76,7 +76,7 @@ async fn long_imports_and_adds_take_bounded_memory() {
 
     MEMORY.reset_peak_usage();
     let file = Repeated { text, read: 0, left: 1_000 };
-    let added = add(&Dropping, file, Profile::default(), &|_| {}).await.unwrap();
+    let added = add(&Dropping, file, UnixFsProfile::default(), &|_| {}).await.unwrap();
     assert!(added.file_size > 280_000_000);
     let peak = MEMORY.peak_usage() - before;
     assert!(peak < 48 << 20, "a file of 280 MB took {peak} bytes");

@@ -18,10 +18,10 @@ use tokio::time::Instant;
 use crate::access::authorization::{bearer, may_be_ours};
 use crate::access::first_token::ReplicaFreshness;
 use crate::access::host_check::AllowedHosts;
-use crate::api_origin::ListedOrigin;
+use crate::api_origin::AllowedOriginMarker;
 use crate::audit;
 use crate::caller::{AddressScope, Caller, is_browser, is_forwarded};
-use crate::connections::fair_slots::{ClientKey, FairSlots};
+use crate::connections::fair_slots::{ClientShareKey, FairRequestSlots};
 use crate::connections::source::RequestSource;
 use crate::handler_state::HandlerState;
 use crate::no_quorum::explain;
@@ -63,7 +63,7 @@ pub(crate) fn guarded(
     audience: RouteAudience,
 ) -> Router {
     let served = Arc::clone(served);
-    let drains = FairSlots::default();
+    let drains = FairRequestSlots::default();
     router.layer(from_fn(move |request: Request, next: Next| {
         let served = Arc::clone(&served);
         let drains = drains.clone();
@@ -199,7 +199,7 @@ async fn caller(
         // plain read.
         let has_tls = address_scope == AddressScope::Elsewhere && config.tls.is_some();
         let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
-        if !(is_public || has_tls || is_of_program || request.extensions.get::<ListedOrigin>().is_some()) {
+        if !(is_public || has_tls || is_of_program || request.extensions.get::<AllowedOriginMarker>().is_some()) {
             check_host(AllowedHosts::Network)?;
         }
         return Ok(Caller::Anybody);
@@ -267,8 +267,8 @@ impl AccessDenial {
 }
 
 /// Reads the body of a refused request, so that the client gets to read the response.
-async fn drain(drains: &FairSlots, request: &Parts, body: Body) {
-    let client = ClientKey::of(None, RequestSource::of(&request.extensions).address);
+async fn drain(drains: &FairRequestSlots, request: &Parts, body: Body) {
+    let client = ClientShareKey::of(None, RequestSource::of(&request.extensions).address);
     if let Some(_drain) = drains.admit(&client, DRAINS_MAX) {
         drain_refused(&request.headers, body).await;
     }
@@ -315,11 +315,11 @@ mod tests {
     use futures::{FutureExt, stream};
 
     use super::{DRAINS_MAX, drain};
-    use crate::connections::fair_slots::FairSlots;
+    use crate::connections::fair_slots::FairRequestSlots;
 
     #[tokio::test]
     async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {
-        let drains = FairSlots::default();
+        let drains = FairRequestSlots::default();
         let (parts, ()) = Request::new(()).into_parts();
         let mut waiting = Vec::new();
         for _ in 0..DRAINS_MAX {

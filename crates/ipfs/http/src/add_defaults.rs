@@ -3,7 +3,7 @@
 use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
-use blockraft_files::dag::profile::{DirectoryMeasure, Profile};
+use blockraft_files::dag::profile::{DirectorySizeMethod, UnixFsProfile};
 use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use blockraft_input::{size, value};
 use thiserror::Error;
@@ -56,11 +56,11 @@ impl AddDefaults {
         let number = || text.parse::<u64>().map_err(|_| "the value must be a whole number");
         match (key, text) {
             ("unixfs-v0-2015", "") => {
-                *self = Self::of(Profile::UNIXFS_V0_2015);
+                *self = Self::of(UnixFsProfile::UNIXFS_V0_2015);
                 *shards_by_size = true;
             }
             ("unixfs-v1-2025", "") => {
-                *self = Self::of(Profile::UNIXFS_V1_2025);
+                *self = Self::of(UnixFsProfile::UNIXFS_V1_2025);
                 *shards_by_size = true;
             }
             (_, "") => return Err(KEYS.into()),
@@ -83,9 +83,9 @@ impl AddDefaults {
             }
             ("unixfshamtdirectorysizeestimation", _) => {
                 (recipe.profile.directory_measure, *shards_by_size) = match text {
-                    "links" => (DirectoryMeasure::NamesAndCids, true),
-                    "block" => (DirectoryMeasure::Block, true),
-                    "disabled" => (DirectoryMeasure::NamesAndCids, false),
+                    "links" => (DirectorySizeMethod::NamesAndCids, true),
+                    "block" => (DirectorySizeMethod::Block, true),
+                    "disabled" => (DirectorySizeMethod::NamesAndCids, false),
                     _ => return Err("the value must be links, block or disabled".into()),
                 };
             }
@@ -94,7 +94,7 @@ impl AddDefaults {
         Ok(())
     }
 
-    fn of(profile: Profile) -> Self {
+    fn of(profile: UnixFsProfile) -> Self {
         let version = profile.cid_version;
         Self { recipe: profile.into(), cid_version: Some(version), raw_leaves: Some(version == CidVersion::V1) }
     }
@@ -102,7 +102,7 @@ impl AddDefaults {
 
 impl Default for AddDefaults {
     fn default() -> Self {
-        Self { recipe: Profile::UNIXFS_V0_2015.into(), cid_version: None, raw_leaves: None }
+        Self { recipe: UnixFsProfile::UNIXFS_V0_2015.into(), cid_version: None, raw_leaves: None }
     }
 }
 

@@ -55,7 +55,7 @@ impl FromStr for ApiOrigin {
 
 /// Marks a request to the RPC from a listed origin.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ListedOrigin;
+pub(crate) struct AllowedOriginMarker;
 
 /// Lets pages from `origins` call the RPC. This middleware wraps the token check, because a preflight request has no
 /// token, and a page must be able to read an error response too.
@@ -72,7 +72,7 @@ pub(crate) fn admitting(router: Router, origins: &[ApiOrigin]) -> Router {
             .cloned();
         async move {
             let Some(origin) = origin else { return next.run(request).await };
-            request.extensions_mut().insert(ListedOrigin);
+            request.extensions_mut().insert(AllowedOriginMarker);
             let mut response = if request.method() == Method::OPTIONS {
                 preflight(request.headers())
             } else {

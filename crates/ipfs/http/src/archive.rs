@@ -8,7 +8,7 @@ pub(crate) mod tar_header;
 
 use blockraft_blocks::Cid;
 use blockraft_files::dag::entry::{Entry, UnsafeName, is_safe_name};
-use blockraft_files::{AccessError, BlockAccess, CatError, Content, ListError, OpenError};
+use blockraft_files::{BlockAccess, BlockAccessError, CatError, Content, ListError, OpenRootError};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
@@ -22,14 +22,14 @@ use crate::opened_root::OpenedRoot;
 #[derive(Debug, Error)]
 pub(crate) enum ArchiveError {
     #[error(transparent)]
-    Open(#[from] OpenError),
+    Open(#[from] OpenRootError),
     #[error(transparent)]
     List(#[from] ListError),
     #[error(transparent)]
     Cat(#[from] CatError),
     /// The caller's check refused an entry, or a temporary file failed.
     #[error(transparent)]
-    Refused(#[from] AccessError),
+    Refused(#[from] BlockAccessError),
     #[error("an entry would be extracted outside the archive's directory; download a CAR file instead")]
     Name(#[from] UnsafeName),
     #[error("an archive can't have both a symbolic link and a name with `../`; download a CAR file instead")]
@@ -51,7 +51,7 @@ pub(crate) fn archive<A, C>(
 ) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError>
 where
     A: BlockAccess + Clone + 'static,
-    C: FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + Send + 'static,
+    C: FnMut(&[Bytes], &Cid) -> Result<(), BlockAccessError> + Send + 'static,
 {
     if !is_safe_name(&name) {
         return Err(UnsafeName { name }.into());
@@ -102,7 +102,7 @@ struct ArchiveFile {
 impl<A, C> ArchiveWriter<A, C>
 where
     A: BlockAccess + Clone + 'static,
-    C: FnMut(&[Bytes], &Cid) -> Result<(), AccessError>,
+    C: FnMut(&[Bytes], &Cid) -> Result<(), BlockAccessError>,
 {
     async fn next(&mut self) -> Result<Option<Bytes>, ArchiveError> {
         if let Some(mut file) = self.file.take() {

@@ -41,11 +41,13 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::caller::AddressScope;
-use crate::connections::connection_table::{ConnectionAllowance, ConnectionHandle, ConnectionKind, ConnectionTable};
+use crate::connections::connection_table::{
+    ConnectionHandle, ConnectionKind, ConnectionTable, PerAddressConnectionLimit,
+};
 use crate::connections::drain::{ConnectionDrain, DrainedListener};
 use crate::connections::guarded_body::hold;
 use crate::connections::header_timer::HeaderTimer;
-use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
+use crate::connections::read_buffer::{READ_BUFFER_BYTES_MAX, ReadBudgetStream};
 use crate::connections::socket::{ClientSocket, SocketWriteState};
 use crate::connections::source::RemoteEndpoint;
 use crate::connections::timeouts::{
@@ -149,15 +151,15 @@ async fn accept_all(
             }
         };
         let allowance = if is_trusted(&listener_kind.proxies, from.ip()) {
-            ConnectionAllowance::All
+            PerAddressConnectionLimit::All
         } else {
-            ConnectionAllowance::Share
+            PerAddressConnectionLimit::Share
         };
         let mut permit = table.admit(from.ip(), allowance).await;
         if permit.is_none() {
             // Lets earlier overflow connections respond before they are replaced.
             yield_now().await;
-            permit = overflow.admit(from.ip(), ConnectionAllowance::All).await;
+            permit = overflow.admit(from.ip(), PerAddressConnectionLimit::All).await;
         }
         let Some(permit) = permit else { continue };
         let proxies = Arc::clone(&listener_kind.proxies);
@@ -268,7 +270,10 @@ where
         .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
         .max_buf_size(READ_BUFFER_BYTES_MAX)
-        .serve_connection(TokioIo::new(BudgetedReads::new(stream, read_bytes, listener_kind.budget.clone())), handler);
+        .serve_connection(
+            TokioIo::new(ReadBudgetStream::new(stream, read_bytes, listener_kind.budget.clone())),
+            handler,
+        );
     let mut connection = pin!(connection);
     // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
     tokio::select! {

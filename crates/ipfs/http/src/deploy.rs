@@ -9,7 +9,7 @@ use axum::response::Response;
 use axum::routing::put;
 use axum::{Extension, Router};
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Reserved};
+use blockraft_catalog::{Label, ReservedReferenceKind};
 use blockraft_input::escape::escaped;
 use blockraft_node::{Consistency, Node, PinError, PinExtent};
 use serde_json::json;
@@ -82,7 +82,7 @@ async fn deploy(
 /// Checks that the caller may move the reference. The catalog checks this too, but only after the pin is added. Also,
 /// an error must not reveal the CID of another owner's reference.
 async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), RpcError> {
-    if Reserved::covers(name.as_str()) {
+    if ReservedReferenceKind::covers(name.as_str()) {
         return Err(RpcError::forbidden("names that begin with blockraft/ are reserved"));
     }
     let may_move = match caller.owner() {

@@ -1,7 +1,7 @@
 //! Decoded blocks of directories that the gateway has recently traversed.
 //!
 //! An entry is derived from verified bytes, so it can never become wrong. It says nothing about the block's presence,
-//! nor about who may read it: `PublicBlocks` checks that on every use.
+//! nor about who may read it: `GatewayBlockAccess` checks that on every use.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -7,27 +7,27 @@ use std::sync::LazyLock;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode, Multihash, PutOutcome};
 use blockraft_files::internal::MemoryBudget;
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::internal::Upload;
 use blockraft_node::{Consistency, Node};
 
 use crate::node_access::NodeAccess;
-use crate::read_filter::ReadFilter;
+use crate::read_filter::ContentReadFilter;
 
 /// Read access to the stored blocks and the empty directory. Code that links to a block must use
 /// [`stored`](Self::stored).
 #[derive(Clone, Debug)]
-pub(crate) struct ReadAccess {
+pub(crate) struct FilteredReadAccess {
     pub(crate) node: Node,
     pub(crate) consistency: Consistency,
     /// Refuses the bytes of denied blocks.
-    pub(crate) filter: ReadFilter,
+    pub(crate) filter: ContentReadFilter,
 }
 
-impl ReadAccess {
+impl FilteredReadAccess {
     /// Access to all blocks, whatever the denylists say.
     pub(crate) fn unfiltered(node: Node, consistency: Consistency) -> Self {
-        Self { node, consistency, filter: ReadFilter::default() }
+        Self { node, consistency, filter: ContentReadFilter::default() }
     }
 
     pub(crate) fn stored(&self) -> NodeAccess {
@@ -36,7 +36,7 @@ impl ReadAccess {
 }
 
 #[async_trait]
-impl BlockAccess for ReadAccess {
+impl BlockAccess for FilteredReadAccess {
     fn memory_budget(&self) -> MemoryBudget {
         self.node.memory_budget().clone()
     }
@@ -45,24 +45,24 @@ impl BlockAccess for ReadAccess {
         self.node.read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.stored().put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        self.filter.check_blocks(names).map_err(|blocked| AccessError::new("reading a block", blocked))?;
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
+        self.filter.check_blocks(names).map_err(|blocked| BlockAccessError::new("reading a block", blocked))?;
         let found = self.stored().get_blocks(names).await?;
         Ok(found.into_iter().zip(names).map(|(found, name)| found.or_else(|| block(name))).collect())
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let found = self.stored().has_blocks(names).await?;
         Ok(found.into_iter().zip(names).map(|(found, name)| found || block(name).is_some()).collect())
     }
 }
 
 /// Stores the empty directory if `cid` names it and the block is absent.
-pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), AccessError> {
+pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), BlockAccessError> {
     let Some(block) = cid.multihash().and_then(block) else { return Ok(()) };
     if upload.has_blocks(&[*block.multihash()]).await? != [true] {
         upload.put_blocks(vec![block]).await?;

@@ -44,10 +44,10 @@ use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::error::GatewayError;
 use crate::gateway::fallback::{RedirectAction, fallback};
 use crate::gateway::format::{ResponseFormat, is_record};
-use crate::gateway::health::NoSite;
+use crate::gateway::health::MissingDnsLinkMarker;
 use crate::gateway::origin::{FORWARDED_HOST, RequestOrigin, redirect_from_uri, root_of};
-use crate::gateway::path_traversal::ProofMode;
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::path_traversal::PathProofMode;
+use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::query::GatewayQuery;
 use crate::gateway::request::GatewayRequest;
 use crate::gateway::resolved_name::{ResolvedName, check_denylist, is_routed, linked_domain};
@@ -104,12 +104,12 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
                     request.headers.insert(header::HOST, host);
                 }
                 let visibility = BlockVisibility::of(&served, &request);
-                serve_root(&served, visibility, &root, RootHost::Subdomain(label), request).await.into_response()
+                serve_root(&served, visibility, &root, HostRootMapping::Subdomain(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
         },
         Some((origin, HostTarget::Site(reference))) => {
-            let host = RootHost::Domain(origin.authority.host());
+            let host = HostRootMapping::Domain(origin.authority.host());
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
                 // The operator chose the root, and no path leads above it.
@@ -132,14 +132,14 @@ async fn serve_root(
     served: &Arc<HandlerState>,
     visibility: BlockVisibility,
     root: &Cid,
-    host: RootHost<'_>,
+    host: HostRootMapping<'_>,
     request: Parts,
 ) -> Result<Response, GatewayError> {
     let mut gateway_request = GatewayRequest::below(root, request)?;
-    let access = PublicBlocks::below(root, served, visibility).await?;
+    let access = GatewayBlockAccess::below(root, served, visibility).await?;
     let (access, root) = match host {
-        RootHost::Subdomain(label) => (access, label.to_owned()),
-        RootHost::Domain(domain) => (access.named(domain, 0), root.to_string()),
+        HostRootMapping::Subdomain(label) => (access, label.to_owned()),
+        HostRootMapping::Domain(domain) => (access.named(domain, 0), root.to_string()),
     };
     let wants_page = match gateway_request.chosen.form {
         ResponseFormat::Value(form) => form.is_common() && gateway_request.query.get("format").is_none(),
@@ -168,7 +168,7 @@ async fn serve_root(
 }
 
 /// How a host name leads to a root.
-enum RootHost<'a> {
+enum HostRootMapping<'a> {
     /// This label is the root's CID.
     Subdomain(&'a str),
     /// This domain is a site, or has a DNSLink record.
@@ -179,7 +179,7 @@ async fn serve(State(served): State<Arc<HandlerState>>, request: Request) -> Res
     let request = request.into_parts().0;
     let visibility = BlockVisibility::of(&served, &request);
     let gateway_request = GatewayRequest::read(request)?;
-    respond(&PublicBlocks::below(&gateway_request.path.root, &served, visibility).await?, &gateway_request).await
+    respond(&GatewayBlockAccess::below(&gateway_request.path.root, &served, visibility).await?, &gateway_request).await
 }
 
 /// Serves `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
@@ -203,7 +203,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
         Err(refusal) => return Err(refusal),
     };
     let access =
-        PublicBlocks::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
+        GatewayBlockAccess::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
     let is_domain = RequestOrigin::of(&request, &served)
         .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(HostTarget::Domain));
     let result = if is_domain {
@@ -232,15 +232,16 @@ async fn serve_domain(
         Ok(_) | Err(_) => {
             let text =
                 "this host has no site: add it to http_sites, or set swarm_dnslink and link it to public content";
-            let response = (Extension(NoSite), GatewayError::new(StatusCode::NOT_FOUND, text)).into_response();
+            let response =
+                (Extension(MissingDnsLinkMarker), GatewayError::new(StatusCode::NOT_FOUND, text)).into_response();
             return Ok((response, Duration::ZERO));
         }
     };
     site::ignore_dates(&mut request.headers);
     let response = if value.names.is_empty() {
-        serve_root(served, visibility, &value.root, RootHost::Domain(domain), request).await?
+        serve_root(served, visibility, &value.root, HostRootMapping::Domain(domain), request).await?
     } else {
-        let access = PublicBlocks::below(&value.root, served, visibility).await?.named(domain, value.names.len());
+        let access = GatewayBlockAccess::below(&value.root, served, visibility).await?.named(domain, value.names.len());
         respond(&access, &GatewayRequest::below_path(&value, request)?).await?
     };
     Ok((response, ttl))
@@ -254,7 +255,7 @@ fn for_ttl(result: Result<(Response, Duration), GatewayError>) -> Response {
     response
 }
 
-async fn respond(access: &PublicBlocks, gateway_request: &GatewayRequest) -> Result<Response, GatewayError> {
+async fn respond(access: &GatewayBlockAccess, gateway_request: &GatewayRequest) -> Result<Response, GatewayError> {
     if let Some(denial) = access.denial_of(&gateway_request.path.root, &gateway_request.path.names) {
         return Err(GatewayError::denied(&denial));
     }
@@ -268,9 +269,9 @@ async fn respond(access: &PublicBlocks, gateway_request: &GatewayRequest) -> Res
         ));
     }
     let proof = if matches!(gateway_request.chosen.form, ResponseFormat::Car(_)) {
-        ProofMode::Kept
+        PathProofMode::Kept
     } else {
-        ProofMode::Dropped
+        PathProofMode::Dropped
     };
     let traversal = match path_traversal::follow(access, &gateway_request.path, proof).await {
         Err(absent) if gateway_request.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {

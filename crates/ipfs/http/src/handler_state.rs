@@ -13,7 +13,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::access::first_token::FirstToken;
+use crate::access::first_token::TokenExistenceCache;
 use crate::active_denylist::ActiveDenylist;
 use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
@@ -100,7 +100,7 @@ pub(crate) struct HandlerState {
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.
     pub(crate) tokens_confirmed: Mutex<Option<Instant>>,
-    pub(crate) first_token: FirstToken,
+    pub(crate) first_token: TokenExistenceCache,
     /// The number of responses with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<TrafficMetrics>,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{Label, Reserved};
+use blockraft_catalog::{Label, ReservedReferenceKind};
 use thiserror::Error;
 
 /// The domains with a subdomain for each root, and the web sites. `CID.ipfs.localhost` needs no entry.
@@ -147,4 +147,4 @@ pub(crate) fn host_name(host: &str) -> Result<String, AddHostError> {
 pub(crate) const LABEL_BYTES_MAX: usize = 63;
 
 /// The prefix of reserved references, such as those that hold tokens.
-const RESERVED: &str = Reserved::NAMESPACE;
+const RESERVED: &str = ReservedReferenceKind::NAMESPACE;

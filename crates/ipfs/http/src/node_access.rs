@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
 use blockraft_files::internal::MemoryBudget;
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::{Consistency, Node, Outcome, WriteError, Written};
 
 /// Access to the blocks of a cluster through a node.
@@ -25,12 +25,12 @@ impl BlockAccess for NodeAccess {
         self.node.read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         outcomes(self.node.put_many_once(blocks).await)
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        let failed = |source| AccessError::new("getting blocks", source);
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
+        let failed = |source| BlockAccessError::new("getting blocks", source);
         // Most reads of a web site need one block, and a single read is cheaper than a batch.
         if let [name] = names {
             return Ok(vec![self.node.get(*name, self.consistency).await.map_err(failed)?.value]);
@@ -39,16 +39,16 @@ impl BlockAccess for NodeAccess {
         found.value.into_iter().map(|found| found.map_err(failed)).collect()
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let found = self.node.has_many(names, self.consistency).await;
-        found.map(|response| response.value).map_err(|source| AccessError::new("looking for blocks", source))
+        found.map(|response| response.value).map_err(|source| BlockAccessError::new("looking for blocks", source))
     }
 }
 
 /// The outcomes of puts, or the first error.
-fn outcomes(written: Vec<Result<Written, WriteError>>) -> Result<Vec<PutOutcome>, AccessError> {
+fn outcomes(written: Vec<Result<Written, WriteError>>) -> Result<Vec<PutOutcome>, BlockAccessError> {
     let outcome = |written: Result<Written, WriteError>| {
-        let written = written.map_err(|source| AccessError::new("putting blocks", source))?;
+        let written = written.map_err(|source| BlockAccessError::new("putting blocks", source))?;
         Ok(if written.outcome == Outcome::Created { PutOutcome::Created } else { PutOutcome::AlreadyPresent })
     };
     written.into_iter().map(outcome).collect()

@@ -4,9 +4,9 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::internal::decode_offloaded;
-use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
+use blockraft_files::{BlockAccess, Content, OpenRootError, open_with_metadata};
 
-use crate::read_ahead::EntryAccess;
+use crate::read_ahead::PrefetchedEntryAccess;
 
 /// A root that has been read.
 pub(crate) struct OpenedRoot<A> {
@@ -17,11 +17,11 @@ pub(crate) struct OpenedRoot<A> {
     pub(crate) bytes: u64,
     pub(crate) metadata: Metadata,
     /// Holds the root block in memory.
-    pub(crate) access: EntryAccess<A>,
+    pub(crate) access: PrefetchedEntryAccess<A>,
 }
 
 impl<A: BlockAccess + Clone + 'static> OpenedRoot<A> {
-    pub(crate) async fn read(mut access: EntryAccess<A>, cid: Cid) -> Result<Self, OpenError> {
+    pub(crate) async fn read(mut access: PrefetchedEntryAccess<A>, cid: Cid) -> Result<Self, OpenRootError> {
         let root = access.root_bytes(&cid).await?;
         let (content, metadata) = open_with_metadata(&access, &cid).await?;
         let bytes = match &content {

@@ -14,9 +14,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use blockraft_catalog::Label;
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_catalog::dump::LAST_BACKUP;
-use blockraft_node::{Consistency, Node, QuorumReserve, Status, StoreStatus};
+use blockraft_node::{Consistency, Node, QuorumSafetyMargin, Status, StoreStatus};
 use blockraft_protocol::health::{ClusterObservations, HealthVerdict, catalog_fault};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
@@ -93,15 +93,15 @@ async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Ex
 /// leader.
 pub(crate) fn has_spare_voter(node: &Node, verdict: &HealthVerdict) -> Option<bool> {
     node.reserve().map(|reserve| match reserve {
-        QuorumReserve::Impossible => true,
-        QuorumReserve::Enough => verdict.tolerates > 0,
-        QuorumReserve::Short { .. } => false,
+        QuorumSafetyMargin::Impossible => true,
+        QuorumSafetyMargin::Enough => verdict.tolerates > 0,
+        QuorumSafetyMargin::Short { .. } => false,
     })
 }
 
 /// Whether the last backup left IPNS or peer keys out.
 async fn backup_lacks_keys(node: &Node, time_max: Duration) -> bool {
-    let Ok(label) = Label::new(Reserved::BackupLacksKeys.prefix()) else { return false };
+    let Ok(label) = Label::new(ReservedReferenceKind::BackupLacksKeys.prefix()) else { return false };
     matches!(timeout(time_max, node.reference(label, Consistency::Local)).await, Ok(Ok(read)) if read.value.is_some())
 }
 

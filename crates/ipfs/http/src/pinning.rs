@@ -66,7 +66,7 @@ pub(crate) use error::explained;
 use entry::{PinEntry, parse_id};
 use error::PinningError;
 use filter::PinListFilter;
-use offer::FetchOffer;
+use offer::FetchCapability;
 use pin_request::{ParsedPinRequest, placed};
 use status::PinningStatus;
 
@@ -114,7 +114,7 @@ async fn list(
         // Resume the work here, since the node that began it may be gone.
         let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
-    Ok(json(StatusCode::OK, &listing.to_json(&FetchOffer::of(&served.node))))
+    Ok(json(StatusCode::OK, &listing.to_json(&FetchCapability::of(&served.node))))
 }
 
 async fn add(
@@ -231,7 +231,7 @@ async fn respond(
         }
     }
     pins.settle(&entry.pin).await;
-    let mut told = entry.to_json(&FetchOffer::of(&served.node));
+    let mut told = entry.to_json(&FetchCapability::of(&served.node));
     if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.should_continue()) {
         told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }

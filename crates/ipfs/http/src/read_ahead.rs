@@ -6,18 +6,18 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::internal::{MemoryBudget, MemoryReservation, download_opened};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError};
+use blockraft_files::{AbsentBlock, BlockAccess, BlockAccessError, CatError, FetchError, ListError};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 
 /// Access to the blocks of an entry, whose root block may be prefetched.
 #[derive(Clone)]
-pub(crate) struct EntryAccess<A> {
+pub(crate) struct PrefetchedEntryAccess<A> {
     access: A,
     root: Option<Block>,
 }
 
-impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
+impl<A: BlockAccess + Clone + 'static> PrefetchedEntryAccess<A> {
     pub(crate) const fn new(access: A) -> Self {
         Self { access, root: None }
     }
@@ -61,7 +61,7 @@ pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, Memo
 pub(crate) async fn read_roots<A: BlockAccess + Clone>(
     access: A,
     entries: Vec<Result<Entry, ListError>>,
-) -> Vec<Result<(Entry, EntryAccess<A>), ListError>> {
+) -> Vec<Result<(Entry, PrefetchedEntryAccess<A>), ListError>> {
     let small = |entry: &Entry| entry.cid.multihash().copied().filter(|_| entry.total_size <= SMALL_BYTES_MAX);
     let names: Vec<Multihash> = entries.iter().flatten().filter_map(small).collect();
     // Errors are ignored here. An unreadable block fails again when its entry is reached, after the earlier entries.
@@ -71,13 +71,13 @@ pub(crate) async fn read_roots<A: BlockAccess + Clone>(
         // The size in a link may be false.
         let root =
             small(&entry).and_then(|_| roots.next()?).filter(|root| root.bytes().len() as u64 <= SMALL_BYTES_MAX);
-        (entry, EntryAccess { access: access.clone(), root })
+        (entry, PrefetchedEntryAccess { access: access.clone(), root })
     };
     entries.into_iter().map(|entry| entry.map(&mut with_root)).collect()
 }
 
 #[async_trait]
-impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
+impl<A: BlockAccess> BlockAccess for PrefetchedEntryAccess<A> {
     fn memory_budget(&self) -> MemoryBudget {
         self.access.memory_budget()
     }
@@ -86,18 +86,18 @@ impl<A: BlockAccess> BlockAccess for EntryAccess<A> {
         self.access.read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.access.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         match &self.root {
             Some(root) if names == [*root.multihash()] => Ok(vec![Some(root.clone())]),
             _ => self.access.get_blocks(names).await,
         }
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         self.access.has_blocks(names).await
     }
 }

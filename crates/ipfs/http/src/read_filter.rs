@@ -11,7 +11,7 @@ use crate::active_denylist::{ActiveDenylist, DenylistMatch, DenylistSet};
 
 /// Decides what a request may read. The default allows everything.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReadFilter(Option<ActiveDenylist>);
+pub(crate) struct ContentReadFilter(Option<ActiveDenylist>);
 
 /// The error for content on a denylist. Clients, and migrations from this node, match on Kubo's wording.
 #[derive(Clone, Debug, Error)]
@@ -20,7 +20,7 @@ pub(crate) struct BlockedContent {
     subject: String,
 }
 
-impl ReadFilter {
+impl ContentReadFilter {
     pub(crate) const fn new(denylist: ActiveDenylist) -> Self {
         Self(Some(denylist))
     }

@@ -9,7 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_catalog::{Label, Reference, ReferencePage, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, Reference, ReferencePage, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ async fn list(
         None => served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value,
     };
     // Reserved references hold tokens, among other records.
-    let shown = page.references.iter().filter(|(name, _)| !Reserved::covers(name.as_str()));
+    let shown = page.references.iter().filter(|(name, _)| !ReservedReferenceKind::covers(name.as_str()));
     let hosts = served.hosts();
     let shown: Vec<Value> = shown
         .map(|(name, reference)| {
@@ -47,7 +47,11 @@ async fn list(
         .collect();
     // The cursor must not reveal the name of a reserved reference. The next user reference sorts after all of them.
     let next = page.next.map(|next| {
-        if Reserved::covers(next.as_str()) { format!("{}{}", Reserved::NAMESPACE, char::MAX) } else { next.into() }
+        if ReservedReferenceKind::covers(next.as_str()) {
+            format!("{}{}", ReservedReferenceKind::NAMESPACE, char::MAX)
+        } else {
+            next.into()
+        }
     });
     let body = json!({ "references": shown, "next": next });
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
@@ -67,7 +71,7 @@ pub(crate) async fn history(
         let record = node.owner(owner, Consistency::Local).await?.value;
         found = found.filter(|_| record.is_some_and(|record| record.references.contains(&name)));
     }
-    let Some(reference) = found.filter(|_| !Reserved::covers(name.as_str())) else {
+    let Some(reference) = found.filter(|_| !ReservedReferenceKind::covers(name.as_str())) else {
         return Ok(answer(StatusCode::NOT_FOUND, &RpcError::new("there is no such reference").to_json()));
     };
     if query.is_some_and(|query| !query.is_empty()) {

@@ -4,7 +4,7 @@
 //! - [`lead`] finishes work left over from requests. It completes, abandons, replaces, releases, measures and converts
 //!   pins, and refunds the quota charged for lost uploads.
 //! - [`report_clock`] and [`expire_pins`] remove expired pins.
-//! - [`GcGuard`] prevents garbage collection of blocks that incomplete pins still need.
+//! - [`IncompletePinGcGuard`] prevents garbage collection of blocks that incomplete pins still need.
 //!
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 //! The tasks never check the cluster version: start them once the catalog has the newest one.
@@ -23,8 +23,8 @@ mod refunds;
 mod scan;
 mod tasks;
 
-pub use expiry::{ClockHost, expire_pins, report_clock};
-pub use guard::{GcGuard, GcPause};
-pub use host::{FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost};
+pub use expiry::{PinExpiryHost, expire_pins, report_clock};
+pub use guard::{GcPause, IncompletePinGcGuard};
+pub use host::{KeeperCatalog, PinKeeperError, PinKeeperHost, PinKeeperReplica, PinStepsOutcome};
 pub use leader::lead;
 pub use tasks::finish_replacement;

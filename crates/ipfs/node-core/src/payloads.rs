@@ -1,6 +1,6 @@
 //! The data plane of a blockraft node, which decides when block payloads are sent, stored, fetched and deleted.
 //!
-//! The Raft log orders only the multihashes of blocks; their data (the payloads) is replicated separately. [`Exchange`]
+//! The Raft log orders only the multihashes of blocks; their data (the payloads) is replicated separately. [`PayloadExchange`]
 //! decides where to send a payload, when it counts as durable, and when to fetch or delete it. Its invariant is
 //! *payload first*: a node appends an entry to its log only after all the entry's payloads are durable on that node.
 //!
@@ -32,13 +32,13 @@
 //!
 //! ```
 //! use blockraft_blocks::{HashCode, Multihash};
-//! use blockraft_node_core::payloads::{ProposalAdmission, ExchangeConfig, ExchangeEffect, Exchange, ProcessIdentity, ExchangeInput, BlockDescriptor, ProposalTicket, PutId};
+//! use blockraft_node_core::payloads::{ProposalAdmissionDecision, PayloadExchangeConfig, ExchangeEffect, PayloadExchange, ProcessIdentity, ExchangeInput, BlockDescriptor, PendingProposalId, PutId};
 //! use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Term};
 //!
 //! let me = NodeId(1);
 //! let incarnation = Incarnation::from_bytes([7; 16]);
 //! let identity = ProcessIdentity { node: me, incarnation, boot: BootNonce(1) };
-//! let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10))?;
+//! let mut exchange = PayloadExchange::new(identity, PayloadExchangeConfig::for_ticks_of(10))?;
 //! exchange.step(ExchangeInput::Membership { membership: Membership::of_voters([(me, incarnation)]) });
 //! exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
 //! exchange.step(ExchangeInput::Leader { term: Term(1), leader: Some(me) });
@@ -51,7 +51,7 @@
 //! exchange.step(ExchangeInput::Stored { name: block.name, result: Ok(()) });
 //! assert!(matches!(exchange.take_effects()[..], [ExchangeEffect::PutReady { op: PutId(1), .. }]));
 //!
-//! assert_eq!(exchange.reserve_proposal(ProposalTicket(1), &[block], None), ProposalAdmission::Enter);
+//! assert_eq!(exchange.reserve_proposal(PendingProposalId(1), &[block], None), ProposalAdmissionDecision::Enter);
 //! # Ok::<(), blockraft_node_core::payloads::config::ConfigError>(())
 //! ```
 //!
@@ -60,19 +60,19 @@
 //! 1. **Use one loop.** Step the Raft core and the exchange on one thread, and perform all effects after every step.
 //! 2. **Report only durable state.** What `Stored`, `Removed` and `Statted` report must survive a power failure.
 //! 3. **Verify first.** Create a payload only from bytes whose hash this node or a trusted member has verified. Check
-//!    bytes received with a [`BulkHeader`] against its multihash or the sender's checksum. Drop them if the check
+//!    bytes received with a [`BulkTransferHeader`] against its multihash or the sender's checksum. Drop them if the check
 //!    fails; the fetch then times out.
-//! 4. **Before passing an append to the core**, call [`Exchange::reserve_append`] and pass only the admitted prefix.
+//! 4. **Before passing an append to the core**, call [`PayloadExchange::reserve_append`] and pass only the admitted prefix.
 //!    Queue the rest, in order, until [`ExchangeEffect::GateMoved`]. If you discard queued or admitted entries, report
 //!    [`ExchangeInput::AppendDropped`].
-//! 5. **Before passing a proposal to the core**, call [`Exchange::reserve_proposal`]. Close the proposal once its entry
+//! 5. **Before passing a proposal to the core**, call [`PayloadExchange::reserve_proposal`]. Close the proposal once its entry
 //!    is reported as appended or refused. Close every put that was reported ready ([`ExchangeInput::PutClosed`]), even if the
 //!    client has disconnected.
 //! 6. **Report log changes**: `Appended` and `Truncated` right after the core's step, `Persisted` with each receipt,
 //!    and `Applied` in order. Report `Compacted` only after the compaction is synced and the catalog is flushed to the
-//!    same index. Never compact beyond [`Exchange::compaction_floor`].
+//!    same index. Never compact beyond [`PayloadExchange::compaction_floor`].
 //! 7. **At startup**, report the membership, every uncompacted entry as `Replayed`, the applied inlined bodies as
-//!    `InlineApplied` (as fast as [`Exchange::has_capacity_for_inline`] allows), and then `ReplayFinished`. The loop can
+//!    `InlineApplied` (as fast as [`PayloadExchange::has_capacity_for_inline`] allows), and then `ReplayFinished`. The loop can
 //!    run during the replay; only compaction and reclamation wait for it.
 //! 8. **Serve catalog row queries in the loop**, so that each result reflects exactly the entries reported as
 //!    `Applied`.
@@ -85,7 +85,7 @@
 //!
 //! # Limits
 //!
-//! Every queue has a limit in [`ExchangeConfig`] and is reported in [`ExchangeStatus`]. Memory use grows with the multihashes in the
+//! Every queue has a limit in [`PayloadExchangeConfig`] and is reported in [`ExchangeStatus`]. Memory use grows with the multihashes in the
 //! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
 
 pub mod config;
@@ -127,18 +127,18 @@ mod tickets;
 mod view;
 mod write_queue;
 
-pub use config::ExchangeConfig;
-pub use effect::{ExchangeEffect, ProposalAdmission};
-pub use exchange::Exchange;
+pub use config::PayloadExchangeConfig;
+pub use effect::{ExchangeEffect, ProposalAdmissionDecision};
+pub use exchange::PayloadExchange;
 pub use identity::ProcessIdentity;
 pub use input::ExchangeInput;
 pub use ledger::record::LeaseHolder;
-pub use manifest::{ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest};
-pub use message::{BulkHeader, ExchangeMessage};
+pub use manifest::{ChunkContinuation, ManifestRow, SnapshotChunk, SnapshotManifest, SnapshotSealOutcome};
+pub use message::{BulkTransferHeader, ExchangeMessage};
 pub use payload::{BlockDescriptor, EntryBlocks, Payload};
-pub use replication_lag::{LagInputs, QuorumReserve, ReplicationLag, reserve};
+pub use replication_lag::{QuorumSafetyMargin, ReplicationLag, ReplicationLagInputs, reserve};
 pub use status::ExchangeStatus;
-pub use ticket::{ProposalTicket, PutId};
+pub use ticket::{PendingProposalId, PutId};
 
 #[cfg(test)]
 mod tests;

@@ -60,13 +60,13 @@ mod tiering_state;
 mod upload;
 
 pub use backlog::is_draining;
-pub use error::ColdError;
+pub use error::TieringError;
 pub use host::{CheckpointPart, TieringCatalog, TieringHost, TieringMember, checkpoint_parts, increment_parts};
 pub use inherit::inherit;
-pub use policy::ColdPolicy;
+pub use policy::TieringPolicy;
 pub use prefix::{BucketPrefix, checkpoint_id, pack_key};
-pub use read::{PackSource, ReadAttempt, read};
-pub use takeover::TakeoverWait;
+pub use read::{PackReadCachePolicy, PackSource, read};
+pub use takeover::BucketTakeoverWait;
 pub use tasks::TieringTasks;
 pub use tiering_state::TieringState;
 pub use upload::PackUploader;

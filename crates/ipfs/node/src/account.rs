@@ -6,10 +6,11 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, DagOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
+    CatalogReader, DagOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
+    ValueAtLogPosition,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -17,10 +18,10 @@ use blockraft_types::{ImportId, LogIndex, SessionId};
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;
 
-use crate::charge_error::ChargeError;
+use crate::charge_error::QuotaChargeError;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
-use crate::node::gc::{SHARED_GARBAGE_BYTES, WasteLevel};
+use crate::node::gc::{SHARED_GARBAGE_BYTES, UnchargedBytesLevel};
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::read_response::Written;
@@ -29,10 +30,10 @@ use crate::token::{Token, TokenName};
 
 /// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
 #[derive(Debug)]
-pub struct QuotaAccount(ChargedAccount);
+pub struct QuotaAccount(ChargedQuotaAccount);
 
 #[derive(Debug)]
-enum ChargedAccount {
+enum ChargedQuotaAccount {
     Owner(OwnerAccount),
     Token(Box<TokenAccount>),
 }
@@ -54,13 +55,13 @@ struct OwnerAccount {
 
 /// How the charges of an upload are settled.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum ChargeOutcome {
+pub(crate) enum QuotaChargeOutcome {
     Acknowledge,
     Discard,
 }
 
 /// Refunds the uploads of a request whose future is dropped.
-struct RefundOnDrop(Option<Arc<QuotaAccount>>);
+struct QuotaRefundGuard(Option<Arc<QuotaAccount>>);
 
 #[derive(Debug)]
 struct TokenAccount {
@@ -94,13 +95,13 @@ impl QuotaAccount {
         }
         let ledger = TokenUsageCounter { node: node.clone(), name: name.clone(), token: token.clone() };
         let account = TokenAccount { ledger, quota: token.quota?, balance: Mutex::default() };
-        Some(Arc::new(Self(ChargedAccount::Token(Box::new(account)))))
+        Some(Arc::new(Self(ChargedQuotaAccount::Token(Box::new(account)))))
     }
 
     /// The account of an owner.
     #[must_use]
     pub fn of_owner(node: &Node, owner: Owner) -> Arc<Self> {
-        Arc::new(Self(ChargedAccount::Owner(OwnerAccount {
+        Arc::new(Self(ChargedQuotaAccount::Owner(OwnerAccount {
             node: node.clone(),
             owner,
             upload: parking_lot::Mutex::default(),
@@ -119,7 +120,7 @@ impl QuotaAccount {
         account: Option<Arc<Self>>,
         request: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let mut guard = RefundOnDrop(account);
+        let mut guard = QuotaRefundGuard(account);
         let result = request.await;
         if let Some(account) = guard.0.take().filter(|_| result.is_err()) {
             let _node_is_stopping = runtime::spawn(account.refund()).await;
@@ -130,7 +131,7 @@ impl QuotaAccount {
     /// Keeps the charges for the blocks stored so far, even if the request fails later. Call it before telling the client
     /// that they are stored.
     pub fn acknowledge(&self) {
-        if let ChargedAccount::Owner(account) = &self.0 {
+        if let ChargedQuotaAccount::Owner(account) = &self.0 {
             *account.upload.lock() = None;
             account.names.lock().clear();
         }
@@ -139,14 +140,14 @@ impl QuotaAccount {
     /// The owner that pays, unless a token does.
     pub(crate) const fn owner(&self) -> Option<&Owner> {
         match &self.0 {
-            ChargedAccount::Owner(account) => Some(&account.owner),
-            ChargedAccount::Token(_) => None,
+            ChargedQuotaAccount::Owner(account) => Some(&account.owner),
+            ChargedQuotaAccount::Token(_) => None,
         }
     }
 
     /// Ties an owner's charges to an import, before the first put. The leader discards charges that outlast the import.
     pub(crate) fn tie_to(&self, import: ImportId) {
-        if let ChargedAccount::Owner(account) = &self.0 {
+        if let ChargedQuotaAccount::Owner(account) = &self.0 {
             *account.upload.lock() = Some(OwnerChange::upload_of(import));
         }
     }
@@ -154,28 +155,34 @@ impl QuotaAccount {
     /// Settles the charges that are [tied](Self::tie_to) to `import`, and accepts no more puts. Returns false if the
     /// import didn't belong exclusively to this upload until the end. In that case the leader may have discarded
     /// charges, or will do so.
-    pub(crate) async fn settle(&self, import: ImportId, settlement: ChargeOutcome) -> Result<bool, ChargeError> {
-        let ChargedAccount::Owner(account) = &self.0 else { return Ok(true) };
+    pub(crate) async fn settle(
+        &self,
+        import: ImportId,
+        settlement: QuotaChargeOutcome,
+    ) -> Result<bool, QuotaChargeError> {
+        let ChargedQuotaAccount::Owner(account) = &self.0 else { return Ok(true) };
         *account.has_failed.write().await = true;
         let upload = OwnerChange::upload_of(import);
         match settlement {
-            ChargeOutcome::Acknowledge if !account.imports_of(upload).await?.contains(&import) => Ok(false),
-            ChargeOutcome::Acknowledge => {
+            QuotaChargeOutcome::Acknowledge if !account.imports_of(upload).await?.contains(&import) => Ok(false),
+            QuotaChargeOutcome::Acknowledge => {
                 account.settle(upload, settlement).await?;
                 Ok(account.imports_of(upload).await?.contains(&import))
             }
             // Very rarely, two imports of the same log entry map to the same upload id.
-            ChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => Ok(false),
-            ChargeOutcome::Discard => account.settle(upload, settlement).await.map(|()| true),
+            QuotaChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => {
+                Ok(false)
+            }
+            QuotaChargeOutcome::Discard => account.settle(upload, settlement).await.map(|()| true),
         }
     }
 
     /// Refunds the charges that aren't tied to an import.
     pub(crate) async fn refund(self: Arc<Self>) {
-        let ChargedAccount::Owner(account) = &self.0 else { return };
+        let ChargedQuotaAccount::Owner(account) = &self.0 else { return };
         *account.has_failed.write().await = true;
         let Some(upload) = account.upload.lock().take() else { return };
-        if account.settle(upload, ChargeOutcome::Discard).await.is_err() {
+        if account.settle(upload, QuotaChargeOutcome::Discard).await.is_err() {
             // The request may have failed because there is no quorum, so refund in the background and don't delay the
             // response.
             runtime::spawn(self.keep_discarding(upload));
@@ -183,11 +190,11 @@ impl QuotaAccount {
     }
 
     async fn keep_discarding(self: Arc<Self>, upload: u64) {
-        let ChargedAccount::Owner(account) = &self.0 else { return };
+        let ChargedQuotaAccount::Owner(account) = &self.0 else { return };
         for _ in 0..REFUND_ATTEMPTS_MAX {
             let attempt = async {
                 sleep(REFUND_PAUSE).await;
-                account.settle(upload, ChargeOutcome::Discard).await
+                account.settle(upload, QuotaChargeOutcome::Discard).await
             };
             tokio::select! {
                 biased;
@@ -203,42 +210,42 @@ impl QuotaAccount {
     /// Puts blocks like [`Node::put_many_once`], and charges the new ones. Dropping the future doesn't stop the puts.
     ///
     /// # Errors
-    /// See [`ChargeError`]. No block was put then.
+    /// See [`QuotaChargeError`]. No block was put then.
     pub async fn put_many(
         self: &Arc<Self>,
         blocks: Vec<Block>,
-    ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+    ) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
         // The caller may drop the future while puts are in flight, but the account still needs their outcome.
-        runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| ChargeError::Stopping)?
+        runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| QuotaChargeError::Stopping)?
     }
 
     /// Like [`put_many`](Self::put_many), but a quota error includes the sizes.
     pub(crate) async fn put_or_explain(
         self: &Arc<Self>,
         blocks: Vec<Block>,
-    ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+    ) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
         let wanted: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
         let written = self.put_many(blocks).await;
-        if let (Err(ChargeError::OverQuota), ChargedAccount::Owner(account)) = (&written, &self.0)
+        if let (Err(QuotaChargeError::OverQuota), ChargedQuotaAccount::Owner(account)) = (&written, &self.0)
             && let Ok(response) = account.node.owner(&account.owner, Consistency::Linearizable).await
             && let Some(record) = response.value
             && let Some(quota) = record.quota
         {
             let used = record.usage.bytes();
             let unpinned = record.usage.uploaded_bytes;
-            return Err(ChargeError::QuotaExceeded { quota, used, unpinned, wanted });
+            return Err(QuotaChargeError::QuotaExceeded { quota, used, unpinned, wanted });
         }
         written
     }
 
-    /// Stores and charges the [`IdentityPlaceholder`] of each identity CID among `roots`. Call this method before
+    /// Stores and charges the [`IdentityCidPlaceholder`] of each identity CID among `roots`. Call this method before
     /// pinning them: a pin stores the placeholder without charging an account.
     ///
     /// # Errors
-    /// See [`ChargeError`]. Don't pin the roots then.
-    pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
+    /// See [`QuotaChargeError`]. Don't pin the roots then.
+    pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), QuotaChargeError> {
         let blocks: Vec<Block> =
-            roots.iter().filter_map(IdentityPlaceholder::of).map(|stand_in| stand_in.block).collect();
+            roots.iter().filter_map(IdentityCidPlaceholder::of).map(|stand_in| stand_in.block).collect();
         for blocks in blocks.chunks(PLACEHOLDERS_MAX) {
             for written in self.put_or_explain(blocks.to_vec()).await? {
                 written?;
@@ -247,16 +254,19 @@ impl QuotaAccount {
         Ok(())
     }
 
-    async fn put_paid(self: Arc<Self>, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+    async fn put_paid(
+        self: Arc<Self>,
+        blocks: Vec<Block>,
+    ) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
         match &self.0 {
-            ChargedAccount::Owner(account) => account.put(blocks).await,
-            ChargedAccount::Token(account) => account.put(blocks).await,
+            ChargedQuotaAccount::Owner(account) => account.put(blocks).await,
+            ChargedQuotaAccount::Token(account) => account.put(blocks).await,
         }
     }
 
     /// Refunds the bytes that were charged in advance but not used, so that other calls can use them.
     pub(crate) async fn give_back_unused(&self) {
-        let ChargedAccount::Token(account) = &self.0 else { return };
+        let ChargedQuotaAccount::Token(account) = &self.0 else { return };
         let left = core::mem::take(&mut account.balance.lock().await.left);
         if left > 0 {
             account.ledger.subtract(left).await;
@@ -264,7 +274,7 @@ impl QuotaAccount {
     }
 }
 
-impl Drop for RefundOnDrop {
+impl Drop for QuotaRefundGuard {
     fn drop(&mut self) {
         if let Some(account) = self.0.take().filter(|_| runtime::can_spawn()) {
             runtime::spawn(account.refund());
@@ -273,13 +283,13 @@ impl Drop for RefundOnDrop {
 }
 
 impl OwnerAccount {
-    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
         let sized = |block: &Block| (*block.multihash(), block.bytes().len().try_into().unwrap_or(u32::MAX));
         let sizes: Vec<(Multihash, u32)> = blocks.iter().map(sized).collect();
         let shared = &self.node.shared;
         let is_refunded = self.has_failed.read().await;
         if *is_refunded {
-            return Err(ChargeError::Stopping);
+            return Err(QuotaChargeError::Stopping);
         }
         let session = self.node.own_session(&shared.upload_session).await?.session();
         let mut through = None;
@@ -308,25 +318,25 @@ impl OwnerAccount {
     }
 
     /// Garbage below the limit is collected once per request, since open imports may protect it for a long time.
-    async fn limit_waste(&self) -> Result<(), ChargeError> {
+    async fn limit_waste(&self) -> Result<(), QuotaChargeError> {
         match self.node.waste_level(&self.owner, SHARED_GARBAGE_BYTES).await? {
-            WasteLevel::Tolerated => return Ok(()),
-            WasteLevel::High if self.has_collected.swap(true, Ordering::Relaxed) => return Ok(()),
-            WasteLevel::RequestsOverLimit => return Err(ChargeError::TooMuchGarbage),
-            WasteLevel::High | WasteLevel::GarbageOverLimit => {}
+            UnchargedBytesLevel::Tolerated => return Ok(()),
+            UnchargedBytesLevel::High if self.has_collected.swap(true, Ordering::Relaxed) => return Ok(()),
+            UnchargedBytesLevel::RequestsOverLimit => return Err(QuotaChargeError::TooMuchGarbage),
+            UnchargedBytesLevel::High | UnchargedBytesLevel::GarbageOverLimit => {}
         }
         if let Err(error) = Box::pin(self.node.collect_garbage_of(&self.owner)).await {
             tracing::debug!(error = &error as &dyn std::error::Error, "collection_paused");
         }
         match self.node.waste_level(&self.owner, SHARED_GARBAGE_BYTES).await? {
-            WasteLevel::Tolerated | WasteLevel::High => Ok(()),
-            WasteLevel::GarbageOverLimit => Err(ChargeError::GarbageDelayed),
-            WasteLevel::RequestsOverLimit => Err(ChargeError::TooMuchGarbage),
+            UnchargedBytesLevel::Tolerated | UnchargedBytesLevel::High => Ok(()),
+            UnchargedBytesLevel::GarbageOverLimit => Err(QuotaChargeError::GarbageDelayed),
+            UnchargedBytesLevel::RequestsOverLimit => Err(QuotaChargeError::TooMuchGarbage),
         }
     }
 
     /// The catalog records which blocks a large upload has, so the node needn't keep their multihashes in memory.
-    async fn settle(&self, upload: u64, settlement: ChargeOutcome) -> Result<(), ChargeError> {
+    async fn settle(&self, upload: u64, settlement: QuotaChargeOutcome) -> Result<(), QuotaChargeError> {
         let known = Vec::from_iter(self.names.lock().iter().copied());
         let reader = &self.node.shared.reader;
         let mut after = None;
@@ -339,14 +349,14 @@ impl OwnerAccount {
                     Some(names) => (names, None),
                     None => rows.blocks_of_upload(&owner, upload, after).map(|it| (it.value.items, it.value.next))?,
                 };
-                let AsOf { position, value } = rows.charges_of_upload(&owner, upload, &names)?;
-                Ok(AsOf { position, value: (value, next) })
+                let ValueAtLogPosition { position, value } = rows.charges_of_upload(&owner, upload, &names)?;
+                Ok(ValueAtLogPosition { position, value: (value, next) })
             });
             let (sizes, next) = page.await?.value;
             let names = Vec::from_iter(sizes.iter().map(|(name, _)| *name));
             let changes = match settlement {
-                ChargeOutcome::Acknowledge => Vec::from_iter(Uploads::lists(&sizes).map(OwnerChange::Charge)),
-                ChargeOutcome::Discard => {
+                QuotaChargeOutcome::Acknowledge => Vec::from_iter(Uploads::lists(&sizes).map(OwnerChange::Charge)),
+                QuotaChargeOutcome::Discard => {
                     Vec::from_iter(Names::lists(&names).map(|names| OwnerChange::Discard { upload, names }))
                 }
             };
@@ -366,12 +376,12 @@ impl OwnerAccount {
         Ok(open.iter().map(|(import, _)| import).filter(|import| OwnerChange::upload_of(*import) == upload).collect())
     }
 
-    async fn change(&self, change: OwnerChange) -> Result<LogIndex, ChargeError> {
+    async fn change(&self, change: OwnerChange) -> Result<LogIndex, QuotaChargeError> {
         let (outcome, position) = self.node.request(None, RequestCommand::Owner(self.owner.clone(), change)).await?;
         match outcome {
             DagOutcome::Done => {}
-            DagOutcome::OverQuota => return Err(ChargeError::OverQuota),
-            DagOutcome::OwnerAbsent => return Err(ChargeError::OwnerAbsent),
+            DagOutcome::OverQuota => return Err(QuotaChargeError::OverQuota),
+            DagOutcome::OwnerAbsent => return Err(QuotaChargeError::OwnerAbsent),
             _ => return Err(foreign_outcome().into()),
         }
         Ok(position.index)
@@ -383,7 +393,7 @@ impl OwnerAccount {
         sizes: &[(Multihash, u32)],
         session: SessionId,
         through: &mut Option<LogIndex>,
-    ) -> Result<(), ChargeError> {
+    ) -> Result<(), QuotaChargeError> {
         for blocks in Vec::from_iter(Uploads::lists(sizes)) {
             let upload = *self.upload.lock().get_or_insert_with(|| runtime::random() << 1);
             self.remember(&blocks);
@@ -401,7 +411,7 @@ impl OwnerAccount {
 }
 
 impl TokenAccount {
-    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
         let (names, lengths): (Vec<_>, Vec<_>) =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).unzip();
         let present = self.ledger.node.has_many(&names, Consistency::default()).await?.value;
@@ -429,7 +439,7 @@ impl TokenAccount {
     }
 
     /// Takes bytes from the quota. Each charge is a replicated write, so a long upload charges in advance.
-    async fn charge(&self, bytes: u64) -> Result<(), ChargeError> {
+    async fn charge(&self, bytes: u64) -> Result<(), QuotaChargeError> {
         let mut balance = self.balance.lock().await;
         if balance.left < bytes {
             let wanted = bytes - balance.left;
@@ -456,12 +466,16 @@ impl Drop for TokenAccount {
 impl TokenUsageCounter {
     /// Adds at least `least` bytes to the usage, and up to `most` if the quota allows. Returns the number of bytes
     /// added.
-    async fn add(&self, least: u64, most: u64, quota: u64) -> Result<u64, ChargeError> {
+    async fn add(&self, least: u64, most: u64, quota: u64) -> Result<u64, QuotaChargeError> {
         let mut added = 0;
         self.change(|used| {
             let free_bytes = quota.saturating_sub(used);
             added = most.min(free_bytes);
-            if free_bytes < least { Err(ChargeError::UsedUp { quota, used, wanted: least }) } else { Ok(used + added) }
+            if free_bytes < least {
+                Err(QuotaChargeError::UsedUp { quota, used, wanted: least })
+            } else {
+                Ok(used + added)
+            }
         })
         .await?;
         Ok(added)
@@ -473,7 +487,10 @@ impl TokenUsageCounter {
         }
     }
 
-    async fn change(&self, mut after: impl FnMut(u64) -> Result<u64, ChargeError>) -> Result<(), ChargeError> {
+    async fn change(
+        &self,
+        mut after: impl FnMut(u64) -> Result<u64, QuotaChargeError>,
+    ) -> Result<(), QuotaChargeError> {
         let node = &self.node;
         let name = self.name.usage_label();
         // A lock serializes the calls through this node. The compare-and-swap detects calls through other nodes.
@@ -492,11 +509,11 @@ impl TokenUsageCounter {
                 if attempt == 0 {
                     continue;
                 }
-                return Err(ChargeError::Ended);
+                return Err(QuotaChargeError::Ended);
             }
             let expected = node.reference(name.clone(), consistency).await?.value.map(|reference| reference.target);
             let bytes = match after(self.token.used(expected.as_ref())?) {
-                Err(ChargeError::UsedUp { .. }) if attempt == 0 => continue,
+                Err(QuotaChargeError::UsedUp { .. }) if attempt == 0 => continue,
                 bytes => bytes?,
             };
             let target = Some(self.token.usage(bytes).to_target());
@@ -507,7 +524,7 @@ impl TokenUsageCounter {
                 Err(_) => {}
             }
         }
-        Err(ChargeError::Contended)
+        Err(QuotaChargeError::Contended)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The errors of charging a quota account.
 
-use blockraft_catalog::ForeignRecord;
+use blockraft_catalog::UnrecognizedRecordError;
 use blockraft_input::size::human;
 use blockraft_node_core::member::write_error::WriteError;
 use thiserror::Error;
@@ -11,7 +11,7 @@ use crate::read::read_error::ReadError;
 /// The reason why bytes were neither charged nor stored.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum ChargeError {
+pub enum QuotaChargeError {
     /// The bytes exceed the token's quota.
     #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were requested")]
     UsedUp {
@@ -27,7 +27,7 @@ pub enum ChargeError {
     Read(#[from] ReadError),
     /// A newer release wrote the usage.
     #[error("reading the token's usage")]
-    Foreign(#[from] ForeignRecord),
+    Foreign(#[from] UnrecognizedRecordError),
     /// The write of the charge failed, or its outcome is unknown.
     #[error("updating the token's usage")]
     Write(#[from] WriteError),
@@ -75,7 +75,7 @@ pub enum ChargeError {
     },
 }
 
-impl ChargeError {
+impl QuotaChargeError {
     /// Whether the bytes were refused because of a quota, or of a limit derived from the quota.
     #[doc(hidden)]
     #[must_use]

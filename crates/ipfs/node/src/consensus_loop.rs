@@ -18,11 +18,11 @@ use std::sync::Arc;
 use blockraft_driver::internal::ApplyQueue;
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::{
-    AppendGate, ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, StartError,
+    AppendGate, ApplyMode, Driver, DriverConfig, DriverFutureOptions, DriverHandle, DriverParts, LogThread, StartError,
     StateMachine,
 };
 use blockraft_log::LogStore;
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::trace;
 
@@ -32,7 +32,7 @@ use crate::simulation::BlockingWork;
 /// Where the driver's loop runs, outside of a simulation.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConsensusLoop {
+pub enum ConsensusLoopPlacement {
     Thread,
     Task,
 }
@@ -46,17 +46,17 @@ pub(crate) fn start_log(store: Box<dyn LogStore>) -> Result<LogThread, StartLogE
     Ok(log)
 }
 
-impl ConsensusLoop {
+impl ConsensusLoopPlacement {
     pub(crate) fn start<SM: StateMachine, G: AppendGate>(
         self,
         config: DriverConfig,
         parts: DriverParts<SM, G>,
-        inline: Arc<InlinePending>,
+        inline: Arc<PendingInlineBlocks>,
     ) -> Result<DriverHandle<SM, G>, StartError> {
         if runtime::is_simulated() {
             let queue = Arc::<ApplyQueue>::default();
             let options =
-                FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(|| Instant::now().into_std());
+                DriverFutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(|| Instant::now().into_std());
             let (driver, driver_loop) =
                 Driver::start_as_future_with(config, parts, options, |at| sleep_until(at.into()))?;
             runtime::spawn(driver_loop);
@@ -68,14 +68,14 @@ impl ConsensusLoop {
         }
         let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
         let (driver, driver_loop) =
-            Driver::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::Thread), timer)?;
+            Driver::start_as_future_with(config, parts, DriverFutureOptions::new(ApplyMode::Thread), timer)?;
         runtime::spawn(driver_loop);
         Ok(driver)
     }
 }
 
 /// The state machine blocks while too many inlined blocks wait for the store, which would hang a simulation.
-async fn ready_to_apply(inline: Arc<InlinePending>) {
+async fn ready_to_apply(inline: Arc<PendingInlineBlocks>) {
     runtime::delay(BlockingWork::Apply).await;
     while !inline.has_space() {
         trace!("waited_for_inlined_blocks");

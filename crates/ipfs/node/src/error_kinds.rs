@@ -10,13 +10,13 @@ use blockraft_blocks::error_kinds;
 use blockraft_blocks::internal::first_kind;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
-use crate::charge_error::ChargeError;
+use crate::charge_error::QuotaChargeError;
 use crate::gc::import::ImportError;
-use crate::gc::sweep::CollectError;
+use crate::gc::sweep::GcPageError;
 use crate::members_error::MembersError;
 use crate::mfs::root::NodeMfsError;
 use crate::owners::OwnerError;
-use crate::pins::dag::{LinkError, PinError};
+use crate::pins::dag::{PinError, RecordLinksError};
 use crate::pins::pin_request::PinRequestError;
 use crate::pins::references::{PublishError, ReferenceError};
 use crate::read::read_error::ReadError;
@@ -71,7 +71,7 @@ error_kinds! {
         // The variant stands for failed reads and writes alike, so a write may have taken effect.
         Self::Unavailable { .. } => Unknown,
     }
-    ChargeError {
+    QuotaChargeError {
         Self::UsedUp { .. } | Self::OverQuota | Self::QuotaExceeded { .. } => QuotaExceeded,
         Self::TooMuchGarbage | Self::GarbageDelayed => QuotaExceeded,
         Self::Read(error) => error.kind(),
@@ -81,7 +81,7 @@ error_kinds! {
         Self::Ended | Self::OwnerAbsent => Forbidden,
         Self::Stopping => Stopped,
     }
-    CollectError {
+    GcPageError {
         Self::Held | Self::Pinning => Unavailable,
         Self::Suspect => Failed,
         Self::Write(error) => error.kind(),
@@ -106,7 +106,7 @@ error_kinds! {
         Self::Expired => Expired,
         Self::Write(error) => error.kind(),
     }
-    LinkError {
+    RecordLinksError {
         Self::Absent => MissingBlock,
         Self::TooManyCodecs => Conflict,
         Self::Write(error) => error.kind(),
@@ -170,7 +170,7 @@ mod tests {
 
     use blockraft_blocks::error_kind::ErrorKind;
     use blockraft_files::mfs::MfsError;
-    use blockraft_files::{AccessError, AddError};
+    use blockraft_files::{AddError, BlockAccessError};
     use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
     use super::error_kind;
@@ -185,7 +185,7 @@ mod tests {
             [(NotProposedReason::DiskFull, ErrorKind::StorageFull), (NotProposedReason::NoLeader, ErrorKind::TimedOut)]
         {
             let write = WriteError::NotProposed { within: Duration::from_secs(1), reason, leader: None };
-            let access = AccessError::new("putting blocks", PinError::from(write.clone()));
+            let access = BlockAccessError::new("putting blocks", PinError::from(write.clone()));
             assert_eq!(PinRequestError::from(PinError::from(write.clone())).kind(), kind);
             assert_eq!(SwarmErrorKind::Failed.from_error(&write).kind(), kind);
             assert_eq!(NodeMfsError::from(MfsError::from(access.clone())).kind(), kind);
@@ -195,7 +195,8 @@ mod tests {
 
     #[test]
     fn the_wording_of_a_foreign_error_gives_it_no_kind() {
-        let foreign = AccessError::new("putting blocks", io::Error::other(NotProposedReason::DiskFull.to_string()));
+        let foreign =
+            BlockAccessError::new("putting blocks", io::Error::other(NotProposedReason::DiskFull.to_string()));
         assert_eq!(error_kind(&foreign), ErrorKind::Failed);
     }
 }

@@ -3,7 +3,7 @@
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Incarnation, NodeId};
 
-pub use blockraft_peers::{MembersObstacle, MembersOutcome};
+pub use blockraft_peers::{MemberChangeBlocker, MemberChangeOutcome};
 
 pub use crate::members_error::MembersError;
 

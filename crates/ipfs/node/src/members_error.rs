@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_peers::MembersObstacle;
-use blockraft_types::ChangeRefusal;
+use blockraft_peers::MemberChangeBlocker;
+use blockraft_types::MembershipChangeRefusal;
 use thiserror::Error;
 
 /// Why a membership change isn't known to be complete.
@@ -14,7 +14,7 @@ use thiserror::Error;
 pub enum MembersError {
     /// Refused permanently: the request itself is invalid.
     #[error("refused: {0}")]
-    Refused(ChangeRefusal),
+    Refused(MembershipChangeRefusal),
     /// Nothing was changed, because a removed member may have the last copy of a block or an IPNS key. Let the others
     /// copy it, or call [`change_members_accepting_data_loss`](crate::Node::change_members_accepting_data_loss).
     #[error("refused: {reason}")]
@@ -35,7 +35,7 @@ pub enum MembersError {
         /// How long the node tried.
         within: Duration,
         /// The last reason why the change couldn't proceed.
-        reason: MembersObstacle,
+        reason: MemberChangeBlocker,
     },
     /// This node is stopping or has stopped.
     #[error("this node is stopping")]

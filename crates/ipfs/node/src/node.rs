@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{BlockStore, Multihash};
-use blockraft_catalog::{AsOf, CatalogReader, ClusterVersion, Table};
+use blockraft_catalog::{CatalogReader, ClusterVersion, Table, ValueAtLogPosition};
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::status::RoleStatus;
 use blockraft_driver::{RaftStats, StopReason};
@@ -30,11 +30,11 @@ use blockraft_files::internal::MemoryBudget;
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::MonotonicTime;
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_peers::{CloneDetector, RollbackGuard};
+use blockraft_peers::{ClonedMemberDetector, RollbackGuard};
 use blockraft_protocol::client::{ClusterTime, SettingStatus};
-use blockraft_transport::{CertificateEnds, Transport};
+use blockraft_transport::{CertificateExpiryTimes, Transport};
 use blockraft_types::{LogIndex, NodeId, Term};
 use tokio::sync::{OnceCell, Semaphore, watch};
 use tokio::time::timeout;
@@ -46,16 +46,16 @@ use crate::dump::open::OpenDumps;
 use crate::gc::import_watch::ImportLeases;
 use crate::gc::policy::GcState;
 use crate::peers::cluster_health::ClusterHealth;
-use crate::peers::reports::ReportRouter;
+use crate::peers::reports::HealthReportRouter;
 use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, storage};
 use crate::runtime;
-use crate::scrub::copies::CopyChecker;
+use crate::scrub::copies::BlockCopyChecker;
 use crate::settings_gate::{SETTINGS, SettingsReferences};
 use crate::status::Status;
 use crate::swarm::attachment::SwarmAttachment;
 use crate::swarm::config::SharingPolicy;
-use crate::tasks::{NodeTasks, TaskWatch};
+use crate::tasks::{NodeTasks, TaskFailureWatcher};
 use crate::write::put_timer::PutTimer;
 use crate::write::session_register::OwnSession;
 use crate::write::verifier::HashVerifier;
@@ -78,11 +78,11 @@ pub(crate) struct NodeState {
     pub(crate) election_ticks_min: u32,
     pub(crate) writer: CommandWriter,
     pub(crate) reader: BlockReader,
-    pub(crate) copies: Arc<CopyChecker>,
+    pub(crate) copies: Arc<BlockCopyChecker>,
     pub(crate) rows: Arc<CatalogReader<Arc<dyn Table>>>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
-    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) inline: Arc<PendingInlineBlocks>,
     pub(crate) exchange: watch::Receiver<blockraft_node_core::payloads::ExchangeStatus>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
     pub(crate) verifier: HashVerifier,
@@ -108,7 +108,7 @@ pub(crate) struct NodeState {
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: SwarmAttachment,
     pub(crate) settings: crate::settings_state::SettingsState,
-    pub(crate) report_router: Arc<ReportRouter>,
+    pub(crate) report_router: Arc<HealthReportRouter>,
     /// The latest result of asking all members for their reports.
     pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
     pub(crate) is_shutting_down: AtomicBool,
@@ -152,7 +152,7 @@ impl Node {
 
     /// The expiry times of the certificates that identify this node to the other members, if the transport has any.
     #[must_use]
-    pub fn certificate_ends(&self) -> Option<CertificateEnds> {
+    pub fn certificate_ends(&self) -> Option<CertificateExpiryTimes> {
         self.shared.transport.certificate_ends()
     }
 
@@ -168,7 +168,7 @@ impl Node {
     /// Records which processes of the other members took part in consensus, so that a transport can refuse a process
     /// whose node has since been started elsewhere.
     #[must_use]
-    pub fn heard_starts(&self) -> Arc<CloneDetector> {
+    pub fn heard_starts(&self) -> Arc<ClonedMemberDetector> {
         self.shared.rollback_guard.starts()
     }
 
@@ -251,7 +251,7 @@ impl Node {
 
     /// Supervises additional tasks that this node must not keep running without.
     #[must_use]
-    pub fn task_watch(&self) -> TaskWatch {
+    pub fn task_watch(&self) -> TaskFailureWatcher {
         self.shared.tasks.watch.clone()
     }
 
@@ -421,7 +421,7 @@ impl Node {
 
     pub(crate) fn settings_references(&self) -> Result<SettingsReferences, ReadError> {
         let page = self.shared.reader.rows.references(SETTINGS, None, LIST_LIMIT_MAX);
-        let AsOf { position, value } = page.map_err(storage)?;
+        let ValueAtLogPosition { position, value } = page.map_err(storage)?;
         let changed = value.references.iter().map(|(_, reference)| reference.set.index).max().unwrap_or(LogIndex::ZERO);
         Ok(SettingsReferences { all: value.references, changed, applied: position.index })
     }

@@ -16,7 +16,7 @@ use crate::read::read_error::ReadError;
 use crate::swarm::config::SharingPolicy;
 
 #[doc(hidden)]
-pub use blockraft_catalog::settings_records::KeyRecord;
+pub use blockraft_catalog::settings_records::SettingHeadRecord;
 
 /// The handle for the one task that applies the cluster's settings.
 #[derive(Debug)]

@@ -10,36 +10,36 @@ use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::internal::TimedLog;
 use blockraft_driver::{DriverConfig, DriverParts};
 use blockraft_log::LogStore;
-use blockraft_node_core::member::applied_feed::AppliedFeed;
+use blockraft_node_core::member::applied_feed::AppliedEntrySender;
 use blockraft_node_core::member::components::{MemberComponents, MemberResources};
 use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
-use blockraft_node_core::member::decoded::DecodedBodies;
+use blockraft_node_core::member::decoded::DecodedEntryCache;
 use blockraft_node_core::member::freshness::ReadFreshness;
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use blockraft_node_core::member::replay::ReferencedBlock;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_node_core::member::write_batch;
 use blockraft_node_core::payloads::{ExchangeInput, ExchangeStatus};
 use blockraft_node_core::tiering::TieringCatalog;
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_peers::{
-    GuardedOutbox, PeerRequests, ReadIndexRequester, RemovalFence, RollbackGuard, confirm_rounds, keep_addresses,
-    log_outages, report_condition, set_addresses,
+    PeerRequests, ReadIndexRequester, RemovalFence, RollbackGuard, RollbackGuardedOutbox, confirm_rounds,
+    keep_addresses, log_outages, report_condition, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{GroupId, Membership};
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
-use crate::consensus_loop::{ConsensusLoop, start_log};
-use crate::data_plane::deferred_stores::DeferredStores;
+use crate::consensus_loop::{ConsensusLoopPlacement, start_log};
+use crate::data_plane::deferred_stores::DeferredBlockWrites;
 use crate::data_plane::effect_queue::EffectReceiver;
 use crate::data_plane::effects::EffectExecutor;
 use crate::data_plane::exchange_frame::WIRE_VERSIONS;
-use crate::data_plane::group_gate::{GroupGate, InputBatch};
-use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::group_gate::{BatchedInputGate, InputBatch};
+use crate::data_plane::log_holds::LogCompactionHolds;
 use crate::data_plane::log_repair::LogRepair;
-use crate::data_plane::snapshot_tasks::{OpenExports, import_all};
+use crate::data_plane::snapshot_tasks::{OpenSnapshotExports, import_all};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
 use crate::gc::continuous::GarbageCollector;
@@ -54,24 +54,24 @@ use crate::peers::commit_notices::CommitNotices;
 use crate::peers::inbox::PeerInbox;
 use crate::peers::proposer::BatchProposer;
 use crate::peers::replication_lag::watch_lag;
-use crate::peers::reports::ReportRouter;
+use crate::peers::reports::HealthReportRouter;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
-use crate::read::disk_stall::DiskStall;
-use crate::read::reader::{BlockReader, CHECKS_MAX, RenewalRequest, SCANS_MAX};
+use crate::read::disk_stall::DiskStallDetector;
+use crate::read::reader::{BlockReader, BlockRenewalRequest, CHECKS_MAX, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::runtime;
 use crate::scrub::background::scrub;
-use crate::scrub::copies::CopyChecker;
+use crate::scrub::copies::BlockCopyChecker;
 use crate::scrub::state::ScrubState;
 use crate::swarm::attachment::SwarmAttachment;
 use crate::tasks::NodeTasks;
 use crate::tiering::bucket::Bucket;
 use crate::tiering::fence::{BucketFence, starts_with_bucket};
-use crate::tiering::host::ColdHost;
+use crate::tiering::host::NodeTieringHost;
 use crate::tiering::stop_notice::record_return;
 use crate::waiters::PayloadWaiters;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 use crate::write::put_timer::{PutTimer, trace_times};
 use crate::write::round_trip::PeerRoundTrip;
 use crate::write::session_register::OwnSession;
@@ -90,7 +90,7 @@ use crate::write::writer::{CommandWriter, batch_commands};
 /// # Panics
 /// Outside of a tokio runtime with time enabled.
 pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Thread, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
+    start_with(config, parts, ConsensusLoopPlacement::Thread, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
 }
 
 /// As [`start`], but the consensus loop is a task instead of a thread.
@@ -104,7 +104,7 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
 /// # Panics
 /// As [`start`].
 pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<Node, StartError> {
-    start_with(config, parts, ConsensusLoop::Task, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
+    start_with(config, parts, ConsensusLoopPlacement::Task, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
 }
 
 /// As [`start`], for the server: `restore_fence` gets the fence before the node takes part in anything.
@@ -112,7 +112,7 @@ pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<No
 pub fn start_with_fence(
     config: NodeConfig,
     parts: Parts,
-    consensus: ConsensusLoop,
+    consensus: ConsensusLoopPlacement,
     restore_fence: &(dyn Fn(&Arc<RemovalFence>) + Sync),
 ) -> futures::future::BoxFuture<'_, Result<Node, StartError>> {
     Box::pin(start_with(config, parts, consensus, SessionLimits::FORMAT, &|_| {}, restore_fence))
@@ -127,20 +127,20 @@ pub fn start_inspected<'a>(
     inspect: &'a (dyn Fn(&mut NodeAssembly) + Sync),
     restore_fence: &'a (dyn Fn(&Arc<RemovalFence>) + Sync),
 ) -> futures::future::BoxFuture<'a, Result<Node, StartError>> {
-    Box::pin(start_with(config, parts, ConsensusLoop::Task, sessions, inspect, restore_fence))
+    Box::pin(start_with(config, parts, ConsensusLoopPlacement::Task, sessions, inspect, restore_fence))
 }
 
 async fn start_with(
     config: NodeConfig,
     parts: Parts,
-    consensus: ConsensusLoop,
+    consensus: ConsensusLoopPlacement,
     sessions: SessionLimits,
     inspect: &(dyn Fn(&mut NodeAssembly) + Sync),
     restore_fence: &(dyn Fn(&Arc<RemovalFence>) + Sync),
 ) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
-    let transport = GuardedTransport::versions_only(transport, WIRE_VERSIONS);
+    let transport = AdmittedPeersTransport::versions_only(transport, WIRE_VERSIONS);
     let exchange = exchange_config(&config);
     let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
     let mut assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table, sessions).await?;
@@ -160,10 +160,10 @@ async fn start_with(
         blocks,
         rows: assembly.rows.clone(),
         inline: Arc::clone(&assembly.inline),
-        deferred: Arc::new(DeferredStores::new(stall_time)),
+        deferred: Arc::new(DeferredBlockWrites::new(stall_time)),
         decoded: assembly.machine.bodies(),
         waiting: Arc::new(PayloadWaiters::default()),
-        log_holds: LogHolds::default(),
+        log_holds: LogCompactionHolds::default(),
         bucket: Arc::new(Bucket::new(identity.cluster)),
         starts_with_bucket: starts_with_bucket(&assembly.rows, &*log.reader(), group, assembly.log.last.position.index),
         rollback_guard,
@@ -188,12 +188,12 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
 }
 
 /// The data plane's limits, set so that no put outlasts its request.
-fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::ExchangeConfig {
+fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::PayloadExchangeConfig {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
     let mut exchange = config
         .exchange
         .clone()
-        .unwrap_or_else(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_millis));
+        .unwrap_or_else(|| blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
     exchange
@@ -202,7 +202,7 @@ fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Exchan
 /// Builds the state machine, the gate and the data plane from the contents of the disks.
 async fn assemble(
     config: &NodeConfig,
-    exchange: blockraft_node_core::payloads::ExchangeConfig,
+    exchange: blockraft_node_core::payloads::PayloadExchangeConfig,
     log: &mut dyn LogStore,
     blocks: &dyn BlockStore,
     table: Arc<dyn Table>,
@@ -236,11 +236,11 @@ struct TaskDependencies {
     transport: Arc<dyn Transport>,
     blocks: Arc<dyn BlockStore>,
     rows: CatalogReader<Arc<dyn Table>>,
-    inline: Arc<InlinePending>,
-    deferred: Arc<DeferredStores>,
-    decoded: Arc<DecodedBodies>,
+    inline: Arc<PendingInlineBlocks>,
+    deferred: Arc<DeferredBlockWrites>,
+    decoded: Arc<DecodedEntryCache>,
     waiting: Arc<PayloadWaiters>,
-    log_holds: LogHolds,
+    log_holds: LogCompactionHolds,
     bucket: Arc<Bucket>,
     starts_with_bucket: bool,
     rollback_guard: Arc<RollbackGuard>,
@@ -254,7 +254,7 @@ type NodeAssembly = MemberComponents<VouchedBlock>;
 /// Parts of an assembly for the tasks around the driver.
 struct DataPlane {
     importer: SnapshotImporter<Arc<dyn Table>>,
-    applied_feed: Arc<AppliedFeed<VouchedBlock>>,
+    applied_feed: Arc<AppliedEntrySender<VouchedBlock>>,
     inputs: mpsc::UnboundedReceiver<ExchangeInput<VouchedBlock>>,
     effects: EffectReceiver,
     status: watch::Receiver<ExchangeStatus>,
@@ -268,10 +268,10 @@ impl TaskDependencies {
         (config, seed): (DriverConfig, u64),
         log: Box<dyn LogStore>,
         assembly: NodeAssembly,
-        consensus: ConsensusLoop,
+        consensus: ConsensusLoopPlacement,
     ) -> Result<(NodeDriver, DataPlane), StartError> {
         let (membership_index, membership) = assembly.membership;
-        let (gate, effects) = GroupGate::new(assembly.gate, assembly.effects, self.log_holds.clone());
+        let (gate, effects) = BatchedInputGate::new(assembly.gate, assembly.effects, self.log_holds.clone());
         let data_plane = DataPlane {
             importer: assembly.importer,
             applied_feed: assembly.told,
@@ -289,7 +289,7 @@ impl TaskDependencies {
             log_sizes: assembly.log_sizes,
             seed,
             log: start_log(log).map_err(StartError::LogThread)?,
-            outbox: CommitNotices::start(GuardedOutbox::new(Arc::clone(&self.rollback_guard))),
+            outbox: CommitNotices::start(RollbackGuardedOutbox::new(Arc::clone(&self.rollback_guard))),
             state_machine: assembly.machine,
             gate,
         };
@@ -331,12 +331,12 @@ impl TaskDependencies {
         let gc = Arc::new(GcState::begin());
         let reader = self.reader(&driver, config, Arc::clone(&gc), (rounds, renewals));
         let exchange = data_plane.status.clone();
-        let copies = Arc::new(CopyChecker::new(reader.clone()));
+        let copies = Arc::new(BlockCopyChecker::new(reader.clone()));
 
         let tasks = NodeTasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let (report_router, report_requests) = ReportRouter::new();
+        let (report_router, report_requests) = HealthReportRouter::new();
         let report_router = Arc::new(report_router);
         let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_router));
         let swarm =
@@ -350,7 +350,7 @@ impl TaskDependencies {
         let batches =
             batch_commands(commands, Arc::clone(&proposer), batch_limits, peer_round_trip, writer.closing.clone());
         runtime::spawn(tasks.watch.endless("batches", batches));
-        let cold = ColdHost {
+        let cold = NodeTieringHost {
             identity: self.identity,
             reader: reader.clone(),
             writer: writer.clone(),
@@ -438,7 +438,7 @@ impl TaskDependencies {
         driver: &NodeDriver,
         config: &DriverConfig,
         gc: Arc<GcState>,
-        (rounds, renewals): (mpsc::Sender<ReadIndexRequester>, mpsc::Sender<RenewalRequest>),
+        (rounds, renewals): (mpsc::Sender<ReadIndexRequester>, mpsc::Sender<BlockRenewalRequest>),
     ) -> BlockReader {
         // The configured timeout, not the measured one: a proof of freshness never holds longer on a slow network.
         let election_timeout = config.tick * config.replica.core.options().election_ticks_min;
@@ -458,7 +458,7 @@ impl TaskDependencies {
             gc,
             scrub: watch::Sender::new(ScrubState::new()),
             freshness: Arc::new(ReadFreshness::new(election_timeout)),
-            disk_stall: DiskStall::new(driver.clone()),
+            disk_stall: DiskStallDetector::new(driver.clone()),
             uptime: Uptime::begin(),
             clock: Arc::new(ClusterClock::new(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
@@ -471,7 +471,7 @@ impl TaskDependencies {
         reader: &BlockReader,
         config: &DriverConfig,
         proposer: Arc<BatchProposer>,
-        report_router: Arc<ReportRouter>,
+        report_router: Arc<HealthReportRouter>,
     ) -> PeerInbox {
         PeerInbox {
             driver: reader.driver.clone(),
@@ -494,7 +494,7 @@ impl TaskDependencies {
         tasks: &NodeTasks,
         driver: &NodeDriver,
         data_plane: DataPlane,
-        work_token: &WorkToken,
+        work_token: &DiskWorkGuard,
         scrub: watch::Sender<ScrubState>,
         genesis: Membership,
     ) {
@@ -510,7 +510,7 @@ impl TaskDependencies {
             deferred: Arc::clone(&self.deferred),
             waiting: Arc::clone(&self.waiting),
             applied_feed,
-            exports: Arc::new(OpenExports::new(work_token.clone(), self.rows.clone(), genesis)),
+            exports: Arc::new(OpenSnapshotExports::new(work_token.clone(), self.rows.clone(), genesis)),
             put_timer: Arc::clone(&self.put_timer),
             gauge: Arc::clone(&self.bucket.gauge),
             scrub: scrub.clone(),

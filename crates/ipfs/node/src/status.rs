@@ -3,7 +3,7 @@
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::member::config::Identity;
-use blockraft_node_core::payloads::{QuorumReserve, ReplicationLag, reserve};
+use blockraft_node_core::payloads::{QuorumSafetyMargin, ReplicationLag, reserve};
 use blockraft_transport::PeerStatus;
 use blockraft_types::{LogIndex, NodeId, Position, Role, Term};
 
@@ -69,7 +69,7 @@ impl Status {
     ///
     /// `None` unless this node leads and has measured the lag.
     #[must_use]
-    pub fn reserve(&self) -> Option<QuorumReserve> {
+    pub fn reserve(&self) -> Option<QuorumSafetyMargin> {
         let lags = self.lags();
         (!lags.is_empty()).then(|| reserve(&self.driver.core.membership, lags))
     }

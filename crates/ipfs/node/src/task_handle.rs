@@ -12,12 +12,12 @@ use tokio::task::JoinHandle;
 /// Resolves to the result of a task. Dropping the handle detaches the task.
 #[derive(Debug)]
 pub struct TaskHandle<T> {
-    kind: HandleKind<T>,
+    kind: TaskHandleKind<T>,
     aborts_on_drop: bool,
 }
 
 #[derive(Debug)]
-enum HandleKind<T> {
+enum TaskHandleKind<T> {
     Tokio(JoinHandle<T>),
     Simulated(oneshot::Receiver<T>, AbortHandle),
 }
@@ -29,7 +29,7 @@ pub struct TaskCancelled;
 
 impl<T> TaskHandle<T> {
     pub(crate) const fn on_tokio(handle: JoinHandle<T>) -> Self {
-        Self { kind: HandleKind::Tokio(handle), aborts_on_drop: false }
+        Self { kind: TaskHandleKind::Tokio(handle), aborts_on_drop: false }
     }
 
     /// Returns the handle, and the future for the executor.
@@ -41,14 +41,14 @@ impl<T> TaskHandle<T> {
             finished.abort();
             drop(output.map(|output| sender.send(output)));
         });
-        (Self { kind: HandleKind::Simulated(result, abort), aborts_on_drop: false }, task)
+        (Self { kind: TaskHandleKind::Simulated(result, abort), aborts_on_drop: false }, task)
     }
 
     /// Drops the task instead of polling it again.
     pub fn abort(&self) {
         match &self.kind {
-            HandleKind::Tokio(handle) => handle.abort(),
-            HandleKind::Simulated(_, handle) => handle.abort(),
+            TaskHandleKind::Tokio(handle) => handle.abort(),
+            TaskHandleKind::Simulated(_, handle) => handle.abort(),
         }
     }
 
@@ -61,8 +61,8 @@ impl<T> TaskHandle<T> {
 
     pub(crate) fn is_finished(&self) -> bool {
         match &self.kind {
-            HandleKind::Tokio(handle) => handle.is_finished(),
-            HandleKind::Simulated(_, handle) => handle.is_aborted(),
+            TaskHandleKind::Tokio(handle) => handle.is_finished(),
+            TaskHandleKind::Simulated(_, handle) => handle.is_aborted(),
         }
     }
 }
@@ -72,8 +72,8 @@ impl<T> Future for TaskHandle<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.kind {
-            HandleKind::Tokio(handle) => handle.poll_unpin(context).map_err(|_| TaskCancelled),
-            HandleKind::Simulated(result, _) => result.poll_unpin(context).map_err(|_| TaskCancelled),
+            TaskHandleKind::Tokio(handle) => handle.poll_unpin(context).map_err(|_| TaskCancelled),
+            TaskHandleKind::Simulated(result, _) => result.poll_unpin(context).map_err(|_| TaskCancelled),
         }
     }
 }

@@ -14,13 +14,13 @@ use tokio_util::sync::CancellationToken;
 use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::task_handle::TaskHandle;
-use crate::work_tracker::WorkTracker;
+use crate::work_tracker::DiskWorkTracker;
 
 /// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
 ///
 /// Dropping or aborting a watched task stops nothing.
 #[derive(Clone, Debug)]
-pub struct TaskWatch {
+pub struct TaskFailureWatcher {
     driver: NodeDriver,
     /// Cancelled when the node begins to stop, or has no handles any more.
     may_end: CancellationToken,
@@ -29,8 +29,8 @@ pub struct TaskWatch {
 /// The tasks that a node aborts and waits for at its stop.
 #[derive(Debug)]
 pub(crate) struct NodeTasks {
-    pub(crate) watch: TaskWatch,
-    pub(crate) tracker: WorkTracker,
+    pub(crate) watch: TaskFailureWatcher,
+    pub(crate) tracker: DiskWorkTracker,
     running: Mutex<Vec<TaskHandle<()>>>,
 }
 
@@ -42,7 +42,7 @@ enum TaskExit {
     Ended(&'static str),
 }
 
-impl TaskWatch {
+impl TaskFailureWatcher {
     /// Wraps a task that has to run until the node stops.
     pub fn endless(
         &self,
@@ -73,8 +73,8 @@ impl TaskWatch {
 
 impl NodeTasks {
     pub(crate) fn new(driver: NodeDriver, closing: &CancellationToken) -> Self {
-        let watch = TaskWatch { driver, may_end: closing.child_token() };
-        Self { watch, tracker: WorkTracker::default(), running: Mutex::default() }
+        let watch = TaskFailureWatcher { driver, may_end: closing.child_token() };
+        Self { watch, tracker: DiskWorkTracker::default(), running: Mutex::default() }
     }
 
     pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {

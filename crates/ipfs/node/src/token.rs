@@ -7,7 +7,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ForeignRecord, Label, Owner, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, Owner, ReferenceTarget, ReservedReferenceKind, UnrecognizedRecordError};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -164,8 +164,8 @@ impl Token {
     ///
     /// # Errors
     ///
-    /// [`ForeignRecord`] for a record of another kind or release.
-    pub fn from_target(target: &ReferenceTarget) -> Result<Self, ForeignRecord> {
+    /// [`UnrecognizedRecordError`] for a record of another kind or release.
+    pub fn from_target(target: &ReferenceTarget) -> Result<Self, UnrecognizedRecordError> {
         target
             .record()
             .or_else(|_| target.record::<(Self, Option<Owner>)>().map(|(token, owner)| Self { owner, ..token }))
@@ -183,8 +183,8 @@ impl Token {
     ///
     /// # Errors
     ///
-    /// [`ForeignRecord`] for a record of another kind or release.
-    pub fn used(&self, usage: Option<&ReferenceTarget>) -> Result<u64, ForeignRecord> {
+    /// [`UnrecognizedRecordError`] for a record of another kind or release.
+    pub fn used(&self, usage: Option<&ReferenceTarget>) -> Result<u64, UnrecognizedRecordError> {
         let usage: Option<TokenUsage> = usage.map(ReferenceTarget::record).transpose()?;
         Ok(usage.filter(|usage| usage.of == self.usage(0).of).map_or(0, |usage| usage.bytes))
     }
@@ -255,10 +255,10 @@ impl fmt::Display for TokenScope {
 }
 
 /// The prefix of the references with tokens.
-pub const TOKENS: &str = Reserved::Token.prefix();
+pub const TOKENS: &str = ReservedReferenceKind::Token.prefix();
 
 /// The prefix of the references with usages.
-pub const USAGES: &str = Reserved::TokenUsage.prefix();
+pub const USAGES: &str = ReservedReferenceKind::TokenUsage.prefix();
 
 /// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.
 pub(crate) const TEXT_PREFIX: &str = "blockraft_";

@@ -17,7 +17,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_catalog::Outcome;
 use blockraft_files::internal::MemoryBudget;
-use blockraft_files::{AccessError, BlockAccess, PinningImport};
+use blockraft_files::{BlockAccess, BlockAccessError, PinningImport};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
@@ -25,7 +25,7 @@ use futures::TryStreamExt;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use crate::account::{ChargeOutcome, QuotaAccount};
+use crate::account::{QuotaAccount, QuotaChargeOutcome};
 use crate::gc::import::ImportError;
 use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
@@ -96,7 +96,7 @@ impl Upload {
     ///
     /// # Errors
     /// The cluster can't be reached, or has too many imports.
-    pub async fn open_import(&self) -> Result<(), AccessError> {
+    pub async fn open_import(&self) -> Result<(), BlockAccessError> {
         self.keeping().await.map(|_| ())
     }
 
@@ -104,7 +104,7 @@ impl Upload {
     ///
     /// # Errors
     /// The outer error if blocks weren't stored, and the inner one if a pin failed.
-    pub async fn pin(&self, roots: Vec<Cid>, options: &PinOptions) -> Result<Result<(), PinError>, AccessError> {
+    pub async fn pin(&self, roots: Vec<Cid>, options: &PinOptions) -> Result<Result<(), PinError>, BlockAccessError> {
         if let Some(block) = self.take_held() {
             // The fast path doesn't apply with a quota, which needs the outcome of an ordinary put.
             if let ([root], None) = (roots.as_slice(), &self.account)
@@ -125,7 +125,7 @@ impl Upload {
     ///
     /// # Errors
     /// The error of `result`, or a failure to store or acknowledge blocks.
-    pub async fn finish<T, E: From<AccessError>>(mut self, result: Result<T, E>) -> Result<T, E> {
+    pub async fn finish<T, E: From<BlockAccessError>>(mut self, result: Result<T, E>) -> Result<T, E> {
         let result = match result {
             Ok(value) => Box::pin(self.acknowledge()).await.map(|()| value).map_err(E::from),
             Err(error) => Err(error),
@@ -139,7 +139,7 @@ impl Upload {
         result
     }
 
-    async fn acknowledge(&self) -> Result<(), AccessError> {
+    async fn acknowledge(&self) -> Result<(), BlockAccessError> {
         // A single block can't be left partly uploaded, so it needs no import. Without an import, its charge is final.
         if let Some(block) = self.take_held() {
             self.put(vec![block]).await?;
@@ -149,10 +149,10 @@ impl Upload {
             return Ok(());
         }
         let attempt = "finishing the upload";
-        match account.settle(keeping.import().id, ChargeOutcome::Acknowledge).await {
+        match account.settle(keeping.import().id, QuotaChargeOutcome::Acknowledge).await {
             Ok(true) => Ok(()),
-            Ok(false) => Err(AccessError::new(attempt, ImportError::Expired)),
-            Err(error) => Err(AccessError::new(attempt, error)),
+            Ok(false) => Err(BlockAccessError::new(attempt, ImportError::Expired)),
+            Err(error) => Err(BlockAccessError::new(attempt, error)),
         }
     }
 
@@ -167,7 +167,7 @@ impl Upload {
             match (account, &keeping) {
                 (Some(account), Some(keeping)) => {
                     let is_refunded =
-                        matches!(account.settle(keeping.import().id, ChargeOutcome::Discard).await, Ok(true));
+                        matches!(account.settle(keeping.import().id, QuotaChargeOutcome::Discard).await, Ok(true));
                     if !is_refunded {
                         keeping.import().let_expire();
                     }
@@ -189,7 +189,7 @@ impl Upload {
     }
 
     /// Blocks that a read finds must stay until they are pinned, and the read must find those that were put.
-    async fn prepare_read(&self) -> Result<(), AccessError> {
+    async fn prepare_read(&self) -> Result<(), BlockAccessError> {
         if self.kind != UploadKind::Unpinned {
             self.keeping().await?;
         }
@@ -201,14 +201,14 @@ impl Upload {
     }
 
     /// The import protects the blocks until they are pinned, and marks an owner's upload as running.
-    async fn put_in_import(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_in_import(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         if self.kind != UploadKind::Unpinned || self.account.as_ref().is_some_and(|account| account.owner().is_some()) {
             self.keeping().await?;
         }
         self.put(blocks).await
     }
 
-    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let written = match &self.account {
             Some(account) => account.put_or_explain(blocks).await.map_err(not_put)?,
             None => self.pins.node.put_many_once(blocks).await,
@@ -220,7 +220,7 @@ impl Upload {
         written.into_iter().map(outcome).collect()
     }
 
-    async fn keeping(&self) -> Result<&PinningImport<PinSet>, AccessError> {
+    async fn keeping(&self) -> Result<&PinningImport<PinSet>, BlockAccessError> {
         let opened = self.keeping.get_or_try_init(|| async {
             let keeping = PinningImport::begin(self.pins.clone()).await?;
             if let Some(account) = &self.account {
@@ -228,7 +228,7 @@ impl Upload {
             }
             Ok::<_, PinError>(keeping)
         });
-        opened.await.map_err(|error| AccessError::new("opening an import", error))
+        opened.await.map_err(|error| BlockAccessError::new("opening an import", error))
     }
 }
 
@@ -238,7 +238,7 @@ impl BlockAccess for Upload {
         self.pins.node.memory_budget().clone()
     }
 
-    async fn put_blocks(&self, mut blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, mut blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let count = blocks.len();
         {
             let mut first = self.first.lock();
@@ -256,17 +256,17 @@ impl BlockAccess for Upload {
         Ok(outcomes)
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         self.prepare_read().await?;
-        let failed = |source| AccessError::new("getting blocks", source);
+        let failed = |source| BlockAccessError::new("getting blocks", source);
         let found = self.pins.node.get_many(names.to_vec(), Consistency::default()).await.map_err(failed)?;
         found.value.into_iter().map(|found| found.map_err(failed)).collect()
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         self.prepare_read().await?;
         let found = self.pins.node.has_many(names, Consistency::default()).await;
-        found.map(|response| response.value).map_err(|source| AccessError::new("looking for blocks", source))
+        found.map(|response| response.value).map_err(|source| BlockAccessError::new("looking for blocks", source))
     }
 }
 
@@ -276,8 +276,8 @@ impl Drop for Upload {
     }
 }
 
-fn not_put(source: impl std::error::Error + Send + Sync + 'static) -> AccessError {
-    AccessError::new("putting blocks", source)
+fn not_put(source: impl std::error::Error + Send + Sync + 'static) -> BlockAccessError {
+    BlockAccessError::new("putting blocks", source)
 }
 
 #[cfg(test)]

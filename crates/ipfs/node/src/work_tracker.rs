@@ -12,19 +12,19 @@ use tracing::warn;
 
 /// Held by a task for as long as it works on the disks.
 #[derive(Clone, Debug)]
-pub(crate) struct WorkToken {
+pub(crate) struct DiskWorkGuard {
     _token: TaskTrackerToken,
 }
 
 /// Waits until all tokens are dropped.
 #[derive(Debug, Default)]
-pub(crate) struct WorkTracker {
+pub(crate) struct DiskWorkTracker {
     tokens: TaskTracker,
 }
 
-impl WorkTracker {
-    pub(crate) fn token(&self) -> WorkToken {
-        WorkToken { _token: self.tokens.token() }
+impl DiskWorkTracker {
+    pub(crate) fn token(&self) -> DiskWorkGuard {
+        DiskWorkGuard { _token: self.tokens.token() }
     }
 
     /// Holds a token until after `work` is dropped, even if it was never polled.

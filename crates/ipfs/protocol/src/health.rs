@@ -29,14 +29,14 @@ mod ready;
 mod removal;
 mod verdict;
 
-pub use can_stop::{StopVerdict, can_stop, can_stop_named, committed};
+pub use can_stop::{CanStopDecision, can_stop, can_stop_named, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
 pub use names::NodeNames;
-pub use next_step::NextStep;
-pub use observation::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
+pub use next_step::RecommendedAction;
+pub use observation::{ClockOffset, ClusterObservations, MissingReportReason, NodeObservation};
 pub use problem::{HealthProblem, ProblemKind};
 pub use ready::ReadinessInputs;
-pub use removal::{RemovalVerdict, can_remove, furthest_applied};
+pub use removal::{MemberRemovalDecision, can_remove, furthest_applied};
 pub use verdict::{HealthState, HealthVerdict};
 
 #[cfg(test)]

@@ -10,9 +10,9 @@ mod samples;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
 use blockraft_types::frames::{DecodeError, EncodeError, FrameKind};
-use blockraft_types::message::{AppendEntries, StreamEpoch, TimeoutNow};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch, TimeoutNow};
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,
+    BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,
     Position, Term,
 };
 use bytes::Bytes;
@@ -106,10 +106,10 @@ fn of_memberships(count: usize) -> RaftMessage {
     membership.learners.extend([member(2)]);
     let chain = ChainDigest::from_bytes([0; 16]);
     let kind = EntryKind::Membership(Box::new(membership));
-    let head = EntryHead::chained(chain, Position::ZERO, kind, 0, BodyDigest::of(&[]));
+    let head = EntryMetadata::chained(chain, Position::ZERO, kind, 0, BodyDigest::of(&[]));
     let message = Message::AppendEntries(AppendEntries {
         term: Term(0),
-        stream: StreamEpoch(0),
+        stream: ReplicationStreamEpoch(0),
         prev: Position::ZERO,
         prev_chain: chain,
         heads: vec![head; count],

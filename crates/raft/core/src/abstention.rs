@@ -9,7 +9,7 @@ use blockraft_types::{LogIndex, Position};
 use crate::log_view::LogView;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Abstention {
+pub(crate) struct ElectionAbstention {
     /// The end of the log when the abstention began.
     tail: Position,
     /// The remaining ticks without a leader until the abstention expires.
@@ -17,7 +17,7 @@ pub(crate) struct Abstention {
     leaderless_ticks: u32,
 }
 
-impl Abstention {
+impl ElectionAbstention {
     pub(crate) const fn new(tail: Position, leaderless_ticks: u32) -> Self {
         Self { tail, leaderless_ticks_left: leaderless_ticks, leaderless_ticks }
     }

@@ -7,7 +7,7 @@ use blockraft_types::{ChainDigest, LogIndex, NodeId, Position, Term};
 /// An event that never occurs in a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum Alarm {
+pub enum ConsensusAlarm {
     /// Two logs have an entry at the same position with different digests: one log is damaged or foreign. No entry was
     /// acknowledged. Hash the local entry again to find out which log is wrong.
     ChainMismatch {
@@ -91,9 +91,9 @@ pub enum Alarm {
     },
 }
 
-/// The kind of damage that an [`Alarm`] proves, if any.
+/// The kind of damage that a [`ConsensusAlarm`] proves, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum AlarmConclusion {
+pub enum AlarmDamageKind {
     /// No damage is proved: slow or silent members can cause the alarm.
     Nothing,
     /// Some member's disk has lost acknowledged data.
@@ -103,20 +103,20 @@ pub enum AlarmConclusion {
     Contradiction,
 }
 
-impl Alarm {
+impl ConsensusAlarm {
     /// The kind of damage that this alarm proves, if any.
     ///
-    /// As long as every disk keeps its durable data, the result is always [`AlarmConclusion::Nothing`].
+    /// As long as every disk keeps its durable data, the result is always [`AlarmDamageKind::Nothing`].
     #[must_use]
-    pub const fn proves(&self) -> AlarmConclusion {
+    pub const fn proves(&self) -> AlarmDamageKind {
         match self {
-            Self::FollowerFrozen { .. } | Self::CommitStalled { .. } => AlarmConclusion::Nothing,
-            Self::FollowerRegressed { .. } | Self::CommitBeyondLog { .. } => AlarmConclusion::Loss,
+            Self::FollowerFrozen { .. } | Self::CommitStalled { .. } => AlarmDamageKind::Nothing,
+            Self::FollowerRegressed { .. } | Self::CommitBeyondLog { .. } => AlarmDamageKind::Loss,
             Self::ChainMismatch { .. }
             | Self::CommittedConflict { .. }
             | Self::MalformedAppend { .. }
             | Self::TwoLeaders { .. }
-            | Self::DriverOverreached { .. } => AlarmConclusion::Contradiction,
+            | Self::DriverOverreached { .. } => AlarmDamageKind::Contradiction,
         }
     }
 }

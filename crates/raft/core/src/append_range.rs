@@ -6,11 +6,11 @@
 
 use alloc::vec::Vec;
 
-use blockraft_types::message::{AppendEntries, StreamEpoch};
-use blockraft_types::{ChainDigest, EntryHead, LogIndex, NodeId, Position, Term};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
+use blockraft_types::{ChainDigest, EntryMetadata, LogIndex, NodeId, Position, Term};
 use thiserror::Error;
 
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 
 /// An AppendEntries for the driver to build: the entries after `prev` up to `last`, as many as fit.
 ///
@@ -25,7 +25,7 @@ pub struct AppendRange {
     /// The leader's term.
     pub term: Term,
     /// The stream of the append.
-    pub stream: StreamEpoch,
+    pub stream: ReplicationStreamEpoch,
     /// The position of the entry before the range.
     pub prev: Position,
     /// The digest at `prev`, if held by the core; otherwise read the entry (or the log's anchor) at `prev`.
@@ -35,7 +35,7 @@ pub struct AppendRange {
     /// The position of the first entry of each run of equal terms after `prev` up to `last`, in order.
     pub terms: Vec<Position>,
     /// The newest point inside the range whose digest the core holds.
-    pub known: Option<LogPoint>,
+    pub known: Option<PositionWithDigest>,
     /// The maximum bytes of bodies in this message. A single larger entry is sent alone.
     pub bytes_max: u64,
     /// The leader's commit index.
@@ -46,10 +46,10 @@ pub struct AppendRange {
 ///
 /// Only [`AppendRange::fill`] creates this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct AppendSent {
+pub struct SentAppendReport {
     pub(crate) to: NodeId,
     pub(crate) term: Term,
-    pub(crate) stream: StreamEpoch,
+    pub(crate) stream: ReplicationStreamEpoch,
     pub(crate) prev: LogIndex,
     pub(crate) last: LogIndex,
     pub(crate) bytes: u64,
@@ -58,7 +58,7 @@ pub struct AppendSent {
 /// Why entries don't match an [`AppendRange`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum FillError {
+pub enum FillAppendError {
     /// The range has entries and none was given.
     #[error("no entries were supplied for a non-empty range")]
     Empty,
@@ -102,28 +102,28 @@ impl AppendRange {
     pub fn fill(
         &self,
         prev_chain: ChainDigest,
-        heads: Vec<EntryHead>,
-    ) -> Result<(AppendEntries, AppendSent), FillError> {
+        heads: Vec<EntryMetadata>,
+    ) -> Result<(AppendEntries, SentAppendReport), FillAppendError> {
         if heads.is_empty() && self.prev.index < self.last {
-            return Err(FillError::Empty);
+            return Err(FillAppendError::Empty);
         }
         if self.prev_chain.is_some_and(|known| known != prev_chain) {
-            return Err(FillError::OtherChain { position: self.prev });
+            return Err(FillAppendError::OtherChain { position: self.prev });
         }
         let mut previous = prev_chain;
         let mut index = self.prev.index;
         let mut bytes = 0_u64;
         for head in &heads {
             index = index.next();
-            let term = self.term_at(index).ok_or(FillError::Beyond { index })?;
+            let term = self.term_at(index).ok_or(FillAppendError::Beyond { index })?;
             let expected = Position { term, index };
             if head.position != expected {
-                return Err(FillError::OtherEntry { expected, found: head.position });
+                return Err(FillAppendError::OtherEntry { expected, found: head.position });
             }
             let known_to_differ =
                 self.known.is_some_and(|known| known.position == expected && known.chain != head.chain);
             if known_to_differ || !head.follows(previous) {
-                return Err(FillError::OtherChain { position: expected });
+                return Err(FillAppendError::OtherChain { position: expected });
             }
             previous = head.chain;
             bytes = bytes.saturating_add(u64::from(head.body_bytes));
@@ -140,7 +140,7 @@ impl AppendRange {
         let term = self.term;
         let stream = self.stream;
         let prev = self.prev.index;
-        Ok((message, AppendSent { to, term, stream, prev, last: index, bytes }))
+        Ok((message, SentAppendReport { to, term, stream, prev, last: index, bytes }))
     }
 }
 

@@ -43,12 +43,12 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Config {
     options: Options,
-    timeouts: TimeoutBasis,
+    timeouts: ElectionTimeoutBasis,
 }
 
 /// The basis of the election timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum TimeoutBasis {
+pub enum ElectionTimeoutBasis {
     /// The configured range, lengthened if members are measured to respond more slowly, or disks to persist a vote more
     /// slowly.
     #[default]
@@ -147,7 +147,7 @@ impl Config {
         if commit_stall_ticks <= max.saturating_mul(2) {
             return Err(ConfigError::StallTooShort { commit_stall_ticks, election_ticks_max: max });
         }
-        Ok(Self { options, timeouts: TimeoutBasis::default() })
+        Ok(Self { options, timeouts: ElectionTimeoutBasis::default() })
     }
 
     /// The settings.
@@ -158,7 +158,7 @@ impl Config {
 
     /// The same settings with other election timeouts.
     #[must_use]
-    pub const fn with_timeouts(mut self, timeouts: TimeoutBasis) -> Self {
+    pub const fn with_timeouts(mut self, timeouts: ElectionTimeoutBasis) -> Self {
         self.timeouts = timeouts;
         self
     }
@@ -166,8 +166,8 @@ impl Config {
     /// The limit for measured times: a longer delay counts as this many ticks.
     pub(crate) fn measured_ticks_max(&self) -> u32 {
         match self.timeouts {
-            TimeoutBasis::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
-            TimeoutBasis::Configured => 0,
+            ElectionTimeoutBasis::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
+            ElectionTimeoutBasis::Configured => 0,
         }
     }
 }

@@ -8,20 +8,20 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use blockraft_types::{EntryHead, GroupId, LogIndex, PersistNumber, PersistReceipt, PersistTicket};
+use blockraft_types::{EntryMetadata, GroupId, LogIndex, PersistBatchNumber, PersistReceipt, PersistTicket};
 
 use crate::buffer_pool;
 use crate::config::Config;
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Durability {
+pub(crate) struct PersistTracker {
     config: Config,
     group: GroupId,
     /// The last batch handed out.
-    issued: PersistNumber,
+    issued: PersistBatchNumber,
     /// The last batch known to be durable; at most `issued`.
-    confirmed: PersistNumber,
+    confirmed: PersistBatchNumber,
     /// Batches handed out and not confirmed, in order.
     under_way: VecDeque<InFlightWrite>,
     /// The last durable entry of the current log.
@@ -32,16 +32,16 @@ pub(crate) struct Durability {
     /// The last entry of the current log that is durable or being written.
     issued_last: LogIndex,
     /// The batch that carries the newest term and vote.
-    hard_state_number: PersistNumber,
-    next_reset: Option<LogPoint>,
+    hard_state_number: PersistBatchNumber,
+    next_reset: Option<PositionWithDigest>,
     next_truncate_from: Option<LogIndex>,
     /// The entries for the next batch, contiguous after `issued_last`.
-    next_heads: Vec<EntryHead>,
+    next_heads: Vec<EntryMetadata>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct InFlightWrite {
-    number: PersistNumber,
+    number: PersistBatchNumber,
     /// The last entry of the current log that is durable once this batch is.
     proves: LogIndex,
     /// As `proves`, for a log that a snapshot has replaced since.
@@ -50,30 +50,30 @@ struct InFlightWrite {
 
 /// The next batch, without the values of term and vote.
 #[derive(Debug)]
-pub(crate) struct NextBatch {
+pub(crate) struct NextPersistBatch {
     pub(crate) ticket: PersistTicket,
     pub(crate) carries_hard_state: bool,
-    pub(crate) reset: Option<LogPoint>,
+    pub(crate) reset: Option<PositionWithDigest>,
     pub(crate) truncate_from: Option<LogIndex>,
-    pub(crate) heads: Vec<EntryHead>,
+    pub(crate) heads: Vec<EntryMetadata>,
 }
 
 /// A receipt of another group, or for a batch that was never handed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct UnexpectedReceipt;
+pub(crate) struct UnexpectedPersistReceipt;
 
-impl Durability {
+impl PersistTracker {
     pub(crate) const fn new(config: Config, group: GroupId, last: LogIndex) -> Self {
         Self {
             config,
             group,
-            issued: PersistNumber(0),
-            confirmed: PersistNumber(0),
+            issued: PersistBatchNumber(0),
+            confirmed: PersistBatchNumber(0),
             under_way: VecDeque::new(),
             durable: last,
             replaced: LogIndex::ZERO,
             issued_last: last,
-            hard_state_number: PersistNumber(0),
+            hard_state_number: PersistBatchNumber(0),
             next_reset: None,
             next_truncate_from: None,
             next_heads: Vec::new(),
@@ -101,7 +101,7 @@ impl Durability {
     }
 
     /// The last batch handed out.
-    pub(crate) const fn issued(&self) -> PersistNumber {
+    pub(crate) const fn issued(&self) -> PersistBatchNumber {
         self.issued
     }
 
@@ -121,7 +121,7 @@ impl Durability {
     }
 
     /// Contiguous entries were appended: the next batch carries them. Returns the new heads.
-    pub(crate) fn append(&mut self, heads: impl IntoIterator<Item = EntryHead>) -> &[EntryHead] {
+    pub(crate) fn append(&mut self, heads: impl IntoIterator<Item = EntryMetadata>) -> &[EntryMetadata] {
         let before = self.next_heads.len();
         self.next_heads.extend(heads);
         self.assert_no_gaps();
@@ -129,7 +129,7 @@ impl Durability {
     }
 
     /// As [`append`](Self::append), but without a copy if no other entry waits and no larger buffer is spare.
-    pub(crate) fn adopt(&mut self, mut heads: Vec<EntryHead>) {
+    pub(crate) fn adopt(&mut self, mut heads: Vec<EntryMetadata>) {
         if self.next_heads.is_empty() && self.next_heads.capacity() <= heads.capacity() {
             self.next_heads = heads;
         } else {
@@ -139,7 +139,7 @@ impl Durability {
     }
 
     /// Keeps a buffer for the next batch, unless that batch has entries or a larger buffer.
-    pub(crate) fn recycle(&mut self, mut heads: Vec<EntryHead>) {
+    pub(crate) fn recycle(&mut self, mut heads: Vec<EntryMetadata>) {
         buffer_pool::empty(&mut heads);
         if self.next_heads.is_empty() && self.next_heads.capacity() < heads.capacity() {
             self.next_heads = heads;
@@ -167,7 +167,7 @@ impl Durability {
 
     /// Restarts the log after `point`; the next batch resets the log on disk. Of the old log, only the entries up to
     /// `committed` are known to match the snapshot, so no later entry counts as durable before the snapshot does.
-    pub(crate) fn reset(&mut self, point: LogPoint, committed: LogIndex) {
+    pub(crate) fn reset(&mut self, point: PositionWithDigest, committed: LogIndex) {
         self.next_heads.clear();
         self.next_truncate_from = None;
         self.next_reset = Some(point);
@@ -181,12 +181,12 @@ impl Durability {
     }
 
     /// The batch that makes term and vote durable; `None` if they are durable already.
-    pub(crate) fn hard_state_waits_for(&self) -> Option<PersistNumber> {
+    pub(crate) fn hard_state_waits_for(&self) -> Option<PersistBatchNumber> {
         (self.confirmed < self.hard_state_number).then_some(self.hard_state_number)
     }
 
     /// The batch that makes the entry at `index` durable; `None` if the entry is durable already.
-    pub(crate) fn entry_waits_for(&self, index: LogIndex) -> Option<PersistNumber> {
+    pub(crate) fn entry_waits_for(&self, index: LogIndex) -> Option<PersistBatchNumber> {
         if index <= self.durable {
             return None;
         }
@@ -195,7 +195,7 @@ impl Durability {
     }
 
     /// Hands out the next batch, unless no change waits or too many batches are in flight.
-    pub(crate) fn take_next(&mut self) -> Option<NextBatch> {
+    pub(crate) fn take_next(&mut self) -> Option<NextPersistBatch> {
         if !self.has_next() || self.under_way.len() >= self.config.options().persists_inflight_max {
             return None;
         }
@@ -204,7 +204,7 @@ impl Durability {
         self.issued_last = heads.last().map_or(self.issued_last, |head| head.position.index);
         self.under_way.push_back(InFlightWrite { number, proves: self.issued_last, replaced: LogIndex::ZERO });
         self.issued = number;
-        Some(NextBatch {
+        Some(NextPersistBatch {
             ticket: PersistTicket::new(self.group, number),
             carries_hard_state: self.hard_state_number == number,
             reset: self.next_reset.take(),
@@ -214,9 +214,9 @@ impl Durability {
     }
 
     /// Records that all batches up to the receipt's are durable. A repeated receipt has no effect.
-    pub(crate) fn confirm(&mut self, receipt: PersistReceipt) -> Result<(), UnexpectedReceipt> {
+    pub(crate) fn confirm(&mut self, receipt: PersistReceipt) -> Result<(), UnexpectedPersistReceipt> {
         if receipt.group() != self.group || self.issued < receipt.number() {
-            return Err(UnexpectedReceipt);
+            return Err(UnexpectedPersistReceipt);
         }
         while let Some(batch) = self.under_way.pop_front_if(|batch| batch.number <= receipt.number()) {
             self.durable = self.durable.max(batch.proves);
@@ -235,8 +235,8 @@ impl Durability {
             || self.issued < self.hard_state_number
     }
 
-    const fn next_number(&self) -> PersistNumber {
-        PersistNumber(self.issued.0.saturating_add(1))
+    const fn next_number(&self) -> PersistBatchNumber {
+        PersistBatchNumber(self.issued.0.saturating_add(1))
     }
 }
 

@@ -8,7 +8,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use core::cmp::Reverse;
 
 use blockraft_types::message::CampaignId;
-use blockraft_types::{NodeId, PersistNumber};
+use blockraft_types::{NodeId, PersistBatchNumber};
 
 use crate::config::Config;
 use crate::decaying_estimate::DecayingEstimate;
@@ -21,7 +21,7 @@ pub(crate) struct ElectionTiming {
     ticks_max: u32,
     writes: DecayingEstimate,
     /// The timed batch, and the ticks since it was handed out to the disk.
-    write: Option<(PersistNumber, u32)>,
+    write: Option<(PersistBatchNumber, u32)>,
     /// The latest campaigns, and the ticks since votes were requested: responses may arrive during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
     response_times: BTreeMap<NodeId, DecayingEstimate>,
@@ -63,14 +63,14 @@ impl ElectionTiming {
     }
 
     /// A batch was handed out to the disk.
-    pub(crate) fn issued(&mut self, number: PersistNumber) {
+    pub(crate) fn issued(&mut self, number: PersistBatchNumber) {
         if self.ticks_max > 0 {
             self.write.get_or_insert((number, 0));
         }
     }
 
     /// Batches up to `number` are durable.
-    pub(crate) fn persisted(&mut self, number: PersistNumber) {
+    pub(crate) fn persisted(&mut self, number: PersistBatchNumber) {
         if let Some((_, ticks)) = self.write.take_if(|(timed, _)| *timed <= number) {
             self.writes.observe(ticks);
         }

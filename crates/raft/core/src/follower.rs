@@ -2,16 +2,16 @@
 
 use blockraft_types::message::{
     AppendEntries, AppendEntriesReply, AppendVerdict, CampaignReason, ConflictHint, Heartbeat, HeartbeatReply,
-    InstallSnapshot, InstallSnapshotReply, StreamEpoch, TimeoutNow,
+    InstallSnapshot, InstallSnapshotReply, ReplicationStreamEpoch, TimeoutNow,
 };
-use blockraft_types::{ChainDigest, EntryHead, EntryKind, LogIndex, Message, NodeId, Position};
+use blockraft_types::{ChainDigest, EntryKind, EntryMetadata, LogIndex, Message, NodeId, Position};
 
-use crate::alarm::Alarm;
+use crate::alarm::ConsensusAlarm;
 use crate::election_clock::TickOutcome;
-use crate::log_point::LogPoint;
-use crate::member::Member;
+use crate::log_point::PositionWithDigest;
+use crate::member::MemberState;
 use crate::snapshot::SnapshotOffer;
-use crate::transition::Transition;
+use crate::transition::RoleTransition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {
@@ -19,11 +19,11 @@ pub(crate) struct Follower {
     /// The entry that the caller holds back until its payload is durable.
     waiting_for: Option<LogIndex>,
     /// The stream of the leader's last snapshot offer. The response after the installation names this stream.
-    offered: Option<StreamEpoch>,
+    offered: Option<ReplicationStreamEpoch>,
 }
 
 /// How an append's entries merge into the log.
-enum AppendMerge {
+enum AppendMergePlan {
     /// The log has all entries.
     Known,
     /// The entries from `index` on are new and replace the current entries there. `before` is the digest of the
@@ -53,30 +53,30 @@ impl Follower {
     }
 
     /// Whether this member has heard from a leader within the shortest election timeout: if so, candidates are refused.
-    pub(crate) const fn hears_leader(&self, member: &Member) -> bool {
+    pub(crate) const fn hears_leader(&self, member: &MemberState) -> bool {
         self.leader.is_some() && member.clock.within_minimum()
     }
 
-    pub(crate) fn tick(&mut self, member: &mut Member) -> Transition {
+    pub(crate) fn tick(&mut self, member: &mut MemberState) -> RoleTransition {
         if self.leader.is_none() && member.abstention.take_if(|pledge| pledge.tick()).is_some() {
             member.clock.redraw();
         }
         if member.clock.tick() == TickOutcome::Lasts {
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         if member.may_campaign() {
-            return Transition::PreCampaign;
+            return RoleTransition::PreCampaign;
         }
         self.leader = None;
         member.clock.redraw();
-        Transition::Stay
+        RoleTransition::Stay
     }
 
     /// Accepts `from` as the leader of the current term, unless another leader is known.
-    pub(crate) fn recognises(&mut self, member: &mut Member, from: NodeId) -> bool {
+    pub(crate) fn recognises(&mut self, member: &mut MemberState, from: NodeId) -> bool {
         let known = *self.leader.get_or_insert(from);
         if known != from {
-            member.alarm(Alarm::TwoLeaders { term: member.term(), known, other: from });
+            member.alarm(ConsensusAlarm::TwoLeaders { term: member.term(), known, other: from });
             return false;
         }
         member.heard_leader();
@@ -84,9 +84,9 @@ impl Follower {
     }
 
     /// Handles an AppendEntries from the current leader (Raft paper, figure 2).
-    pub(crate) fn append(&mut self, member: &mut Member, from: NodeId, append: AppendEntries) {
+    pub(crate) fn append(&mut self, member: &mut MemberState, from: NodeId, append: AppendEntries) {
         if !is_well_formed(&append) {
-            return member.alarm(Alarm::MalformedAppend { from });
+            return member.alarm(ConsensusAlarm::MalformedAppend { from });
         }
         let merge = match match_prev(member, from, &append).and_then(|()| merge(member, from, &append)) {
             Ok(merge) => merge,
@@ -97,7 +97,7 @@ impl Follower {
             Err(AppendRefusal::Contradiction) => return,
         };
         let proven = append.prev.index.plus(append.heads.len() as u64);
-        if let AppendMerge::New { index, before } = merge {
+        if let AppendMergePlan::New { index, before } = merge {
             let new = proven.since(index.previous());
             if member.options().uncommitted_entries_max.max(new) < member.durability.waiting_entries() + new {
                 // The disk is far behind, so drop the append; the leader will probe again. If no entry is waiting, an
@@ -121,10 +121,10 @@ impl Follower {
     }
 
     /// Handles a heartbeat from the current leader.
-    pub(crate) fn heartbeat(&mut self, member: &mut Member, from: NodeId, heartbeat: Heartbeat) {
+    pub(crate) fn heartbeat(&mut self, member: &mut MemberState, from: NodeId, heartbeat: Heartbeat) {
         let last = member.log.last_index();
         if last < heartbeat.commit {
-            member.alarm(Alarm::CommitBeyondLog { from, commit: heartbeat.commit, last });
+            member.alarm(ConsensusAlarm::CommitBeyondLog { from, commit: heartbeat.commit, last });
         }
         member.commit_to(heartbeat.commit.min(member.proven).min(last));
         member.held_by_all = member.held_by_all.max(heartbeat.held_by_all.min(member.commit_index()));
@@ -139,9 +139,9 @@ impl Follower {
 
     /// Handles a snapshot offer: the leader can't send the entries that this log lacks. Requests the snapshot, unless
     /// the log has caught up meanwhile.
-    pub(crate) fn snapshot_offered(&mut self, member: &mut Member, from: NodeId, offer: InstallSnapshot) {
+    pub(crate) fn snapshot_offered(&mut self, member: &mut MemberState, from: NodeId, offer: InstallSnapshot) {
         self.offered = Some(offer.stream);
-        let least = LogPoint { position: offer.least, chain: offer.least_chain };
+        let least = PositionWithDigest { position: offer.least, chain: offer.least_chain };
         if member.covers(from, least) {
             return self.respond_to_offer(member);
         }
@@ -149,7 +149,7 @@ impl Follower {
     }
 
     /// Tells the leader how far snapshot and log reach, once the entries are durable.
-    pub(crate) fn respond_to_offer(&self, member: &mut Member) {
+    pub(crate) fn respond_to_offer(&self, member: &mut MemberState) {
         let (Some(leader), Some(stream)) = (self.leader, self.offered) else { return };
         let index = member.commit_index();
         let Some(term) = member.log.term_at(index) else { return };
@@ -159,13 +159,13 @@ impl Follower {
 
     /// Handles a leadership transfer to this member (thesis 3.10). A member that isn't caught up and flushed ignores
     /// the request: the leader gives up after an election timeout.
-    pub(crate) fn timeout_now(&self, member: &Member, from: NodeId, timeout_now: TimeoutNow) -> Transition {
+    pub(crate) fn timeout_now(&self, member: &MemberState, from: NodeId, timeout_now: TimeoutNow) -> RoleTransition {
         let last = member.log.last().position;
         let flushed = member.durability.durable_index() == last.index;
         if self.leader == Some(from) && flushed && timeout_now.last <= last && member.may_campaign() {
-            return Transition::Campaign { reason: CampaignReason::Transfer };
+            return RoleTransition::Campaign { reason: CampaignReason::Transfer };
         }
-        Transition::Stay
+        RoleTransition::Stay
     }
 }
 
@@ -188,7 +188,7 @@ fn is_well_formed(append: &AppendEntries) -> bool {
 }
 
 /// Whether this log has the entry before the heads of `append` (Raft paper, section 5.3).
-fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<(), AppendRefusal> {
+fn match_prev(member: &mut MemberState, from: NodeId, append: &AppendEntries) -> Result<(), AppendRefusal> {
     let prev = append.prev;
     let last = member.log.last().position;
     let conflict = |term, first_index| {
@@ -204,7 +204,7 @@ fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Resu
     };
     if ours != prev.term {
         if prev.index <= member.commit_index() {
-            member.alarm(Alarm::CommittedConflict { from, index: prev.index, ours, theirs: prev.term });
+            member.alarm(ConsensusAlarm::CommittedConflict { from, index: prev.index, ours, theirs: prev.term });
             return Err(AppendRefusal::Contradiction);
         }
         return conflict(Some(ours), member.log.first_of_run(prev.index).unwrap_or(prev.index));
@@ -214,33 +214,38 @@ fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Resu
 
 /// Finds the first entry that this log lacks or holds differently. An append that merely ends earlier drops no entry:
 /// the append may be an old one.
-fn merge(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<AppendMerge, AppendRefusal> {
+fn merge(member: &mut MemberState, from: NodeId, append: &AppendEntries) -> Result<AppendMergePlan, AppendRefusal> {
     let mut before = append.prev_chain;
-    for EntryHead { position, chain, .. } in &append.heads {
+    for EntryMetadata { position, chain, .. } in &append.heads {
         if member.log.last_index() < position.index {
-            return Ok(AppendMerge::New { index: position.index, before });
+            return Ok(AppendMergePlan::New { index: position.index, before });
         }
         if let Some(ours) = member.log.term_at(position.index) {
             if ours != position.term {
                 if position.index <= member.commit_index() {
                     let theirs = position.term;
-                    member.alarm(Alarm::CommittedConflict { from, index: position.index, ours, theirs });
+                    member.alarm(ConsensusAlarm::CommittedConflict { from, index: position.index, ours, theirs });
                     return Err(AppendRefusal::Contradiction);
                 }
-                return Ok(AppendMerge::New { index: position.index, before });
+                return Ok(AppendMergePlan::New { index: position.index, before });
             }
             same_chain(member, from, *position, *chain)?;
         }
         before = *chain;
     }
-    Ok(AppendMerge::Known)
+    Ok(AppendMergePlan::Known)
 }
 
 /// Whether the digest at `position`, if held, equals the leader's: Log Matching, checked by digest.
-fn same_chain(member: &mut Member, from: NodeId, position: Position, theirs: ChainDigest) -> Result<(), AppendRefusal> {
+fn same_chain(
+    member: &mut MemberState,
+    from: NodeId,
+    position: Position,
+    theirs: ChainDigest,
+) -> Result<(), AppendRefusal> {
     match member.log.chain_at(position.index) {
         Some(ours) if ours != theirs => {
-            member.alarm(Alarm::ChainMismatch { from, position, ours, theirs });
+            member.alarm(ConsensusAlarm::ChainMismatch { from, position, ours, theirs });
             Err(AppendRefusal::Contradiction)
         }
         _ => Ok(()),

@@ -7,13 +7,13 @@ use blockraft_types::LogIndex;
 use crate::config::Options;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Inflight {
+pub(crate) struct InflightAppends {
     /// The last index and the bytes of each append, in order.
     appends: VecDeque<(LogIndex, u64)>,
     bytes: u64,
 }
 
-impl Inflight {
+impl InflightAppends {
     pub(crate) fn messages(&self) -> usize {
         self.appends.len()
     }

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use blockraft_types::{BodyDigest, LogIndex, MembershipChange, Message, NodeId, PersistReceipt};
 
-use crate::append_range::AppendSent;
-use crate::log_point::LogPoint;
+use crate::append_range::SentAppendReport;
+use crate::log_point::PositionWithDigest;
 use crate::snapshot::Snapshot;
 
 /// An input from the driver.
@@ -29,14 +29,14 @@ pub enum Input {
         /// The id that the caller chose for the proposal.
         ticket: ProposalTicket,
         /// The bodies of the entries to append, in order.
-        bodies: Vec<BodyHead>,
+        bodies: Vec<BodySizeAndDigest>,
     },
     /// Asks for another configuration (Raft paper, section 6). The next [`Ready`](crate::Ready) says under `ticket`
     /// whether the change was begun. A change once begun is finished by this leader or a later one, and shows in
     /// [`Ready::membership`](crate::Ready::membership).
     ChangeMembership {
         /// The id that the caller chose for the change.
-        ticket: ChangeTicket,
+        ticket: MembershipChangeTicket,
         /// The change to make.
         change: MembershipChange,
     },
@@ -59,7 +59,7 @@ pub enum Input {
     },
     /// The log was compacted, synced, up to and including this point: at most up to
     /// [`Status::compactable_through`](crate::Status::compactable_through).
-    Compacted(LogPoint),
+    Compacted(PositionWithDigest),
     /// A snapshot that this member was [offered](crate::Ready::snapshot_wanted) is complete and durable here. If the
     /// log lacks the snapshot's last entry, the log is reset to begin after that entry: see
     /// [`PersistBatch::reset`](crate::PersistBatch::reset). Otherwise the snapshot is useless and reported in
@@ -67,7 +67,7 @@ pub enum Input {
     /// enters that term.
     InstallSnapshot(Snapshot),
     /// An [`AppendRange`](crate::AppendRange) was handed to the transport.
-    AppendSent(AppendSent),
+    AppendSent(SentAppendReport),
     /// A message for `peer` was dropped: the connection broke, the transport refused, or an append range could not be
     /// filled. The core probes again at the next sign of life.
     Unreachable {
@@ -93,7 +93,7 @@ pub struct ProposalTicket(pub u64);
 
 /// An id that the caller chooses for a membership change. The core only returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ChangeTicket(pub u64);
+pub struct MembershipChangeTicket(pub u64);
 
 /// An id that the caller chooses for a read. The core only returns it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -101,14 +101,14 @@ pub struct ReadTicket(pub u64);
 
 /// The size and digest of a proposed command's body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct BodyHead {
+pub struct BodySizeAndDigest {
     /// The size in bytes.
     pub bytes: u32,
     /// The digest.
     pub digest: BodyDigest,
 }
 
-impl BodyHead {
+impl BodySizeAndDigest {
     /// The head of `body`, or `None` if `body` is larger than an entry can be (4 GiB).
     #[inline]
     #[must_use]

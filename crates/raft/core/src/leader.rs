@@ -7,36 +7,36 @@ use blockraft_types::message::{
     AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, TimeoutNow,
 };
 use blockraft_types::{
-    BodyDigest, ChangeRefusal, EntryKind, LogIndex, Membership, MembershipChange, Message, NodeId, Position,
+    BodyDigest, EntryKind, LogIndex, Membership, MembershipChange, MembershipChangeRefusal, Message, NodeId, Position,
 };
 
-use crate::abstention::Abstention;
-use crate::alarm::Alarm;
-use crate::append_range::AppendSent;
-use crate::input::{BodyHead, ChangeTicket, ProposalTicket, ReadTicket};
-use crate::log_point::LogPoint;
-use crate::member::Member;
-use crate::progress::{LeaderView, NeedsSnapshot, Progress, ProgressDiagnosis};
+use crate::abstention::ElectionAbstention;
+use crate::alarm::ConsensusAlarm;
+use crate::append_range::SentAppendReport;
+use crate::input::{BodySizeAndDigest, MembershipChangeTicket, ProposalTicket, ReadTicket};
+use crate::log_point::PositionWithDigest;
+use crate::member::MemberState;
+use crate::progress::{FollowerProgress, LeaderView, ProgressDiagnosis, SnapshotNeededError};
 use crate::promotion;
 use crate::quorum::VoterSet;
 use crate::reads::PendingReads;
 use crate::ready::{
-    AcceptedProposal, ChangeOutcome, ChangeResponse, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead,
-    SafeRead,
+    AcceptedProposal, ConfirmedRead, MembershipChangeOutcome, MembershipChangeResponse, ProposalRefusal, ReadRefusal,
+    RefusedProposal, RefusedRead,
 };
-use crate::reconfiguration::{self, ChangePlan, ChangeRequest};
+use crate::reconfiguration::{self, MembershipChangePlan, MembershipChangeRequest};
 use crate::removed_members::RemovedMembers;
 use crate::status::ProgressStatus;
 use crate::successor;
-use crate::transit::TransitProgress;
-use crate::transition::Transition;
+use crate::transit::MessageTransitProgress;
+use crate::transition::RoleTransition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Leader {
     /// The no-op at the beginning of the term: once the no-op is committed, so are all earlier entries.
     first_index: LogIndex,
     /// The progress of all other members, and of removed members that haven't heard of the removal yet.
-    progress: BTreeMap<NodeId, Progress>,
+    progress: BTreeMap<NodeId, FollowerProgress>,
     removed_members: RemovedMembers,
     reads: PendingReads,
     /// The last round begun. Every round is a heartbeat to all members.
@@ -69,16 +69,16 @@ struct LeaderTransfer {
 impl Leader {
     /// Begins to lead: appends a no-op, through which all earlier entries can be committed (Raft paper, section 8), and
     /// sends heartbeats at once.
-    pub(crate) fn begin(member: &mut Member) -> Self {
+    pub(crate) fn begin(member: &mut MemberState) -> Self {
         assert!(member.durability.hard_state_waits_for().is_none(), "a leader's term and vote must be durable");
         let last = member.log.last_index();
         let others = member.membership().members().map(|(node, _)| node).filter(|node| *node != member.id);
-        let mut progress: BTreeMap<NodeId, Progress> =
-            others.map(|node| (node, Progress::new(last, member.response_time_of(node)))).collect();
+        let mut progress: BTreeMap<NodeId, FollowerProgress> =
+            others.map(|node| (node, FollowerProgress::new(last, member.response_time_of(node)))).collect();
         let mut removed_members = RemovedMembers::default();
         for (node, removal) in departed(member) {
             removed_members.begin(node, removal, member.commit_stall_ticks());
-            progress.insert(node, Progress::new(last, member.response_time_of(node)));
+            progress.insert(node, FollowerProgress::new(last, member.response_time_of(node)));
         }
         let first = member.append_own(EntryKind::Blank, 0, BodyDigest::of(&[]));
         Self {
@@ -96,18 +96,18 @@ impl Leader {
     }
 
     /// Ends the leadership, and refuses the waiting reads, which can't be confirmed any more.
-    pub(crate) fn end(self, member: &mut Member) {
+    pub(crate) fn end(self, member: &mut MemberState) {
         let refused = |ticket| RefusedRead { ticket, reason: ReadRefusal::NotLeader { leader: None } };
         member.outbox.refused_reads.extend(self.reads.abandon().map(refused));
     }
 
-    pub(crate) fn tick(&mut self, member: &mut Member) -> Transition {
+    pub(crate) fn tick(&mut self, member: &mut MemberState) -> RoleTransition {
         self.tick_others(member);
         // Thesis 6.2: a leader steps down when a majority no longer responds. The leader counts itself.
         if !self.is_heard_by_quorum(member, member.membership()) {
             match self.revertible(member).filter(|before| self.is_heard_by_quorum(member, before)) {
                 Some(before) => self.append_membership(member, before),
-                None => return Transition::Follow { leader: None },
+                None => return RoleTransition::Follow { leader: None },
             }
         }
         let timeout = member.commit_stall_ticks();
@@ -116,17 +116,20 @@ impl Leader {
             if let Some(before) = self.revertible(member) {
                 self.commit_still_ticks = 0;
                 self.append_membership(member, before);
-                return Transition::Stay;
+                return RoleTransition::Stay;
             }
             // Restart the count, so that a voter that returns gets the full timeout to catch up.
             self.commit_still_ticks = 0;
             let last = member.log.last().position;
             if self.members().any(|(peer, _)| member.membership().is_voter(*peer)) {
-                member.alarm(Alarm::CommitStalled { commit_index: member.commit_index(), last_index: last.index });
+                member.alarm(ConsensusAlarm::CommitStalled {
+                    commit_index: member.commit_index(),
+                    last_index: last.index,
+                });
             }
             if self.is_replaceable(member) {
-                member.abstention = Some(Abstention::new(last, timeout));
-                return Transition::Follow { leader: None };
+                member.abstention = Some(ElectionAbstention::new(last, timeout));
+                return RoleTransition::Follow { leader: None };
             }
         }
         self.heartbeat = match self.heartbeat {
@@ -136,7 +139,7 @@ impl Leader {
         self.tick_transfer(member)
     }
 
-    fn tick_others(&mut self, member: &mut Member) {
+    fn tick_others(&mut self, member: &mut MemberState) {
         // Removed members can't learn of their removal before they get entries.
         if self.first_index <= member.commit_index() {
             for node in self.removed_members.tick() {
@@ -159,7 +162,7 @@ impl Leader {
 
     /// Counts the ticks, up to `timeout`, for which the commit index hasn't advanced although followers respond to
     /// heartbeats.
-    fn count_still_ticks(&mut self, member: &Member, timeout: u32) {
+    fn count_still_ticks(&mut self, member: &MemberState, timeout: u32) {
         let commit_index = member.commit_index();
         let moved = self.commit_index_seen < commit_index || commit_index == member.log.last_index();
         self.commit_index_seen = commit_index;
@@ -173,14 +176,14 @@ impl Leader {
 
     /// Whether the other members could elect a leader without this member's vote, which no candidate with a shorter log
     /// gets. If not, a leader that stepped down would leave lagging members without a source to catch up from.
-    fn is_replaceable(&self, member: &Member) -> bool {
+    fn is_replaceable(&self, member: &MemberState) -> bool {
         let timeout = member.election_ticks_max();
         member.voter_set().agrees(|node| node != member.id && self.is_heard(node, timeout))
     }
 
     /// Whether this leader has heard from a majority of the voters of `membership` within an election timeout. A joint
     /// configuration needs both majorities.
-    fn is_heard_by_quorum(&self, member: &Member, membership: &Membership) -> bool {
+    fn is_heard_by_quorum(&self, member: &MemberState, membership: &Membership) -> bool {
         let timeout = member.election_ticks_max();
         let heard = |node| node == member.id || self.is_heard(node, timeout);
         VoterSet::new(membership).agrees(heard)
@@ -194,7 +197,7 @@ impl Leader {
 /// Proposals and replication (Raft paper, section 5.3).
 impl Leader {
     /// Appends a proposal, whole or not at all.
-    pub(crate) fn propose(&mut self, member: &mut Member, ticket: ProposalTicket, bodies: &[BodyHead]) {
+    pub(crate) fn propose(&mut self, member: &mut MemberState, ticket: ProposalTicket, bodies: &[BodySizeAndDigest]) {
         if let Err(reason) = self.admits(member, bodies) {
             return member.outbox.refused.push(RefusedProposal { ticket, reason });
         }
@@ -203,7 +206,7 @@ impl Leader {
         member.outbox.accepted.push(AcceptedProposal { ticket, first, last: member.log.last_index() });
     }
 
-    fn admits(&self, member: &Member, bodies: &[BodyHead]) -> Result<(), ProposalRefusal> {
+    fn admits(&self, member: &MemberState, bodies: &[BodySizeAndDigest]) -> Result<(), ProposalRefusal> {
         if bodies.is_empty() {
             return Err(ProposalRefusal::Empty);
         }
@@ -228,7 +231,7 @@ impl Leader {
     }
 
     /// Queues the messages that are due: heartbeats and read rounds, then the next range for each follower.
-    pub(crate) fn send_due(&mut self, member: &mut Member) {
+    pub(crate) fn send_due(&mut self, member: &mut MemberState) {
         if self.heartbeat == HeartbeatRound::Due || (self.reads.want_round() && self.may_read(member)) {
             self.begin_round(member);
         }
@@ -243,7 +246,7 @@ impl Leader {
             let source = LeaderView { term, log: &member.log, readable, commit_index, config: &member.config };
             match progress.next_range(peer, source, &mut member.outbox.term_buffers) {
                 Some(Ok(range)) => member.outbox.appends.push(range),
-                Some(Err(NeedsSnapshot)) => offer_snapshot(member, peer, progress),
+                Some(Err(SnapshotNeededError)) => offer_snapshot(member, peer, progress),
                 None => {}
             }
             if progress.misses_commit(commit_index) {
@@ -255,7 +258,7 @@ impl Leader {
     }
 
     /// Sends a heartbeat of a new round to all members.
-    fn begin_round(&mut self, member: &mut Member) {
+    fn begin_round(&mut self, member: &mut MemberState) {
         self.heartbeat = HeartbeatRound::In(member.options().heartbeat_ticks);
         self.round = ReadRound(self.round.0.saturating_add(1));
         if self.may_read(member) {
@@ -274,7 +277,7 @@ impl Leader {
         self.confirm_reads(member);
     }
 
-    pub(crate) fn append_sent(&mut self, sent: AppendSent) {
+    pub(crate) fn append_sent(&mut self, sent: SentAppendReport) {
         if let Some(progress) = self.progress.get_mut(&sent.to) {
             progress.sent(sent);
         }
@@ -282,16 +285,16 @@ impl Leader {
 
     pub(crate) fn on_append_response(
         &mut self,
-        member: &mut Member,
+        member: &mut MemberState,
         from: NodeId,
         reply: &AppendEntriesReply,
-    ) -> Transition {
-        let Some(progress) = self.progress.get_mut(&from) else { return Transition::Stay };
+    ) -> RoleTransition {
+        let Some(progress) = self.progress.get_mut(&from) else { return RoleTransition::Stay };
         let before = progress.match_index();
         let diagnosis = progress.on_response(reply.stream, reply.verdict, &member.log);
         report(member, from, diagnosis, progress);
         if progress.match_index() <= before {
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         // A voter that already held the next entry to commit doesn't help the commit index by holding more.
         if member.membership().is_voter(from) && before < self.first_index.max(member.commit_index().next()) {
@@ -302,7 +305,7 @@ impl Leader {
         transition
     }
 
-    pub(crate) fn on_heartbeat_response(&mut self, member: &mut Member, from: NodeId, reply: HeartbeatReply) {
+    pub(crate) fn on_heartbeat_response(&mut self, member: &mut MemberState, from: NodeId, reply: HeartbeatReply) {
         // A valid response never names a round that this leader hasn't begun.
         if self.round < reply.round {
             return;
@@ -322,11 +325,11 @@ impl Leader {
 
     pub(crate) fn on_snapshot_response(
         &mut self,
-        member: &mut Member,
+        member: &mut MemberState,
         from: NodeId,
         reply: InstallSnapshotReply,
-    ) -> Transition {
-        let Some(progress) = self.progress.get_mut(&from) else { return Transition::Stay };
+    ) -> RoleTransition {
+        let Some(progress) = self.progress.get_mut(&from) else { return RoleTransition::Stay };
         progress.installed(reply.stream, reply.last, &member.log);
         let transition = self.advance_commit(member);
         self.finish_transfer(member);
@@ -339,14 +342,14 @@ impl Leader {
         }
     }
 
-    pub(crate) fn in_transit(&mut self, peer: NodeId, transit: TransitProgress) {
+    pub(crate) fn in_transit(&mut self, peer: NodeId, transit: MessageTransitProgress) {
         if let Some(progress) = self.progress.get_mut(&peer) {
             progress.in_transit(transit);
         }
     }
 
     fn match_of(&self, node: NodeId) -> LogIndex {
-        self.progress.get(&node).map_or(LogIndex::ZERO, Progress::match_index)
+        self.progress.get(&node).map_or(LogIndex::ZERO, FollowerProgress::match_index)
     }
 }
 
@@ -355,10 +358,10 @@ impl Leader {
     /// Advances the commit index to the last entry that a majority of each half holds durably, but only through an
     /// entry of the leader's own term (Raft paper, section 5.4.2; thesis 3.6.2). The leader's own copy counts once it
     /// is durable, and only while the leader is a voter.
-    pub(crate) fn advance_commit(&mut self, member: &mut Member) -> Transition {
+    pub(crate) fn advance_commit(&mut self, member: &mut MemberState) -> RoleTransition {
         let own = member.durability.durable_index();
         let held = |node| if node == member.id { own } else { self.match_of(node) };
-        let Some(index) = member.voter_set().reached(held) else { return Transition::Stay };
+        let Some(index) = member.voter_set().reached(held) else { return RoleTransition::Stay };
         let own_term = member.log.term_at(index) == Some(member.term());
         if member.commit_index() < index && own_term {
             member.commit_to(index);
@@ -373,7 +376,7 @@ impl Leader {
 /// Reads (thesis 6.4).
 impl Leader {
     /// Accepts a read, whose index is captured when the round begins.
-    pub(crate) fn read(&mut self, member: &mut Member, ticket: ReadTicket) {
+    pub(crate) fn read(&mut self, member: &mut MemberState, ticket: ReadTicket) {
         if self.reads.len() >= member.options().reads_pending_max {
             return member.outbox.refused_reads.push(RefusedRead { ticket, reason: ReadRefusal::Full });
         }
@@ -381,7 +384,7 @@ impl Leader {
     }
 
     /// The read index, if `follower` and this leader are a quorum. See [`crate::Raft::read_index_with`].
-    pub(crate) fn read_index_with(&self, member: &Member, follower: NodeId) -> Option<LogIndex> {
+    pub(crate) fn read_index_with(&self, member: &MemberState, follower: NodeId) -> Option<LogIndex> {
         let is_counted = self.progress.get(&follower).is_some_and(|progress| !progress.is_fenced());
         let are_quorum = member.voter_set().agrees(|node| node == member.id || node == follower && is_counted);
         (are_quorum && self.may_read(member)).then(|| member.commit_index())
@@ -389,11 +392,11 @@ impl Leader {
 
     /// Whether reads can be served: until an entry of its own term is committed, a leader doesn't know the commit index
     /// (Raft paper, section 8).
-    fn may_read(&self, member: &Member) -> bool {
+    fn may_read(&self, member: &MemberState) -> bool {
         self.first_index <= member.commit_index()
     }
 
-    fn confirmed_round(&self, member: &Member) -> ReadRound {
+    fn confirmed_round(&self, member: &MemberState) -> ReadRound {
         let responded = |node| match self.progress.get(&node) {
             _ if node == member.id => self.round,
             Some(progress) if !progress.is_fenced() => progress.acknowledged_round(),
@@ -402,7 +405,7 @@ impl Leader {
         member.voter_set().reached(responded).unwrap_or_default()
     }
 
-    fn confirm_reads(&mut self, member: &mut Member) {
+    fn confirm_reads(&mut self, member: &mut MemberState) {
         if !self.reads.has_round() {
             return;
         }
@@ -410,7 +413,7 @@ impl Leader {
         let term = member.term();
         for round in self.reads.confirm(confirmed) {
             let index = round.index;
-            member.outbox.reads.extend(round.tickets.into_iter().map(|ticket| SafeRead { ticket, index, term }));
+            member.outbox.reads.extend(round.tickets.into_iter().map(|ticket| ConfirmedRead { ticket, index, term }));
         }
     }
 }
@@ -418,51 +421,63 @@ impl Leader {
 /// Membership changes (Raft paper, section 6; thesis, chapter 4).
 impl Leader {
     /// Begins a membership change, if one is allowed now (Raft paper, section 6; thesis, chapter 4).
-    pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, request: ChangeRequest<'_>) {
+    pub(crate) fn change_members(
+        &mut self,
+        member: &mut MemberState,
+        ticket: MembershipChangeTicket,
+        request: MembershipChangeRequest<'_>,
+    ) {
         let outcome = self.plan_change(member, request).map(|planned| match planned {
-            ChangePlan::AlreadySo => ChangeOutcome::AlreadySo,
-            ChangePlan::Next(next) => {
+            MembershipChangePlan::AlreadySo => MembershipChangeOutcome::AlreadySo,
+            MembershipChangePlan::Next(next) => {
                 self.append_membership(member, next);
-                ChangeOutcome::Begun { position: member.log.last().position }
+                MembershipChangeOutcome::Begun { position: member.log.last().position }
             }
         });
-        member.outbox.changes.push(ChangeResponse { ticket, outcome });
+        member.outbox.changes.push(MembershipChangeResponse { ticket, outcome });
     }
 
-    fn plan_change(&self, member: &Member, request: ChangeRequest<'_>) -> Result<ChangePlan, ChangeRefusal> {
+    fn plan_change(
+        &self,
+        member: &MemberState,
+        request: MembershipChangeRequest<'_>,
+    ) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
         if let Some(LeaderTransfer { to, .. }) = self.transfer {
-            return Err(ChangeRefusal::Transferring { to });
+            return Err(MembershipChangeRefusal::Transferring { to });
         }
-        if request == ChangeRequest::Change(&MembershipChange::Revert) {
-            return self.revertible(member).map(ChangePlan::Next).ok_or(ChangeRefusal::NothingToRevert);
+        if request == MembershipChangeRequest::Change(&MembershipChange::Revert) {
+            return self
+                .revertible(member)
+                .map(MembershipChangePlan::Next)
+                .ok_or(MembershipChangeRefusal::NothingToRevert);
         }
         // The bug of 2015 (raft-dev, "bug in single-server membership changes"): before an entry of its own term is
         // committed, a leader can't rule out that another configuration is active on some member.
         if member.commit_index() < self.first_index {
-            return Err(ChangeRefusal::TermNotSettled);
+            return Err(MembershipChangeRefusal::TermNotSettled);
         }
         let settled = member.membership_is_committed() && !member.membership().is_joint();
         if !settled {
-            return Err(ChangeRefusal::InProgress { index: member.membership_index() });
+            return Err(MembershipChangeRefusal::InProgress { index: member.membership_index() });
         }
         let planned = request.plan(member.membership(), member.membership_index())?;
-        if let ChangePlan::Next(next) = &planned {
+        if let MembershipChangePlan::Next(next) = &planned {
             promotion::check(member, next, self.first_index, |node| self.progress.get(&node))?;
             if !self.is_heard_by_quorum(member, next) {
-                return Err(ChangeRefusal::QuorumSilent);
+                return Err(MembershipChangeRefusal::QuorumSilent);
             }
         }
         Ok(planned)
     }
 
     /// Appends a configuration, which takes effect immediately.
-    fn append_membership(&mut self, member: &mut Member, membership: Membership) {
+    fn append_membership(&mut self, member: &mut MemberState, membership: Membership) {
         member.append_own(EntryKind::Membership(Box::new(membership)), 0, BodyDigest::of(&[]));
         let last = member.log.last_index();
         let timeout = member.commit_stall_ticks();
         for (node, _) in member.membership().members().filter(|(node, _)| *node != member.id) {
             self.removed_members.cancel(node);
-            self.progress.entry(node).or_insert_with(|| Progress::new(last, member.response_time_of(node)));
+            self.progress.entry(node).or_insert_with(|| FollowerProgress::new(last, member.response_time_of(node)));
         }
         for node in self.progress.keys().filter(|node| member.membership().incarnation(**node).is_none()) {
             self.removed_members.begin(*node, last, timeout);
@@ -472,22 +487,22 @@ impl Leader {
     /// Continues a membership change once its configuration is committed. A joint configuration is left by whichever
     /// leader commits it; an entry of the leader's own term must be committed as well, so that both majorities have
     /// acknowledged it. A removed or demoted leader hands over and steps down.
-    fn continue_change(&mut self, member: &mut Member) -> Transition {
+    fn continue_change(&mut self, member: &mut MemberState) -> RoleTransition {
         if !member.membership_is_committed() || member.commit_index() < self.first_index {
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         if member.membership().is_joint() {
             // The target of a transfer must not lack an entry that other members get meanwhile. The target leaves the
             // joint configuration after the election; if the transfer fails, this leader does.
             if self.transfer.is_some() {
-                return Transition::Stay;
+                return RoleTransition::Stay;
             }
             let next = reconfiguration::left(member.membership());
             self.append_membership(member, next);
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         if member.is_voter() {
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         let last = member.log.last().position;
         let holds_all = |node| self.progress.get(&node).is_some_and(|progress| progress.match_index() == last.index);
@@ -495,12 +510,12 @@ impl Leader {
         if let Some(to) = asked.or_else(|| self.successor(member)) {
             member.send(to, Message::TimeoutNow(TimeoutNow { term: member.term(), last }));
         }
-        Transition::Follow { leader: None }
+        RoleTransition::Follow { leader: None }
     }
 
     /// The configuration before an uncommitted joint configuration that this leader began. Without that commit, no
     /// member can have left the joint configuration towards the new voters.
-    fn revertible(&self, member: &Member) -> Option<Membership> {
+    fn revertible(&self, member: &MemberState) -> Option<Membership> {
         let joint = member.membership();
         let own = member.log.term_at(member.membership_index()) == Some(member.term());
         let open = own && !member.membership_is_committed();
@@ -511,7 +526,7 @@ impl Leader {
 /// Leadership transfer (thesis 3.10).
 impl Leader {
     /// Begins to hand over to `to`; from now on proposals are refused (thesis 3.10).
-    pub(crate) fn transfer(&mut self, member: &mut Member, to: NodeId) {
+    pub(crate) fn transfer(&mut self, member: &mut MemberState, to: NodeId) {
         let able = self.progress.get(&to).is_some_and(|progress| !progress.is_fenced());
         if !able || !member.membership().is_voter(to) || self.transferring_to() == Some(to) {
             return;
@@ -521,11 +536,11 @@ impl Leader {
     }
 
     /// Aborts the transfer if the target hasn't campaigned within an election timeout (thesis 3.10).
-    fn tick_transfer(&mut self, member: &mut Member) -> Transition {
-        let Some(transfer) = &mut self.transfer else { return Transition::Stay };
+    fn tick_transfer(&mut self, member: &mut MemberState) -> RoleTransition {
+        let Some(transfer) = &mut self.transfer else { return RoleTransition::Stay };
         transfer.ticks += 1;
         if transfer.ticks < member.election_ticks_max() {
-            return Transition::Stay;
+            return RoleTransition::Stay;
         }
         member.outbox.transfer_aborted = Some(transfer.to);
         self.transfer = None;
@@ -533,7 +548,7 @@ impl Leader {
     }
 
     /// Tells the target to campaign, once the target holds the whole log.
-    fn finish_transfer(&self, member: &mut Member) {
+    fn finish_transfer(&self, member: &mut MemberState) {
         let Some(LeaderTransfer { to, .. }) = self.transfer else { return };
         // Only this leader can revert its unfinished membership change, and until then the target may be unable to win
         // an election.
@@ -547,7 +562,7 @@ impl Leader {
     }
 
     /// The voter that could take over soonest.
-    fn successor(&self, member: &Member) -> Option<NodeId> {
+    fn successor(&self, member: &MemberState) -> Option<NodeId> {
         let followers = self.members().map(|(node, progress)| (*node, progress.status()));
         successor::ranked(member.membership(), followers, self.preferred, member.election_ticks_max()).first().copied()
     }
@@ -564,13 +579,13 @@ impl Leader {
     }
 
     /// The other members, without removed ones.
-    fn members(&self) -> impl Iterator<Item = (&NodeId, &Progress)> {
+    fn members(&self) -> impl Iterator<Item = (&NodeId, &FollowerProgress)> {
         self.progress.iter().filter(|(node, _)| !self.removed_members.contains(**node))
     }
 }
 
 /// The removed members that a new leader has to notify: the leader that removed them may be gone.
-fn departed(member: &Member) -> BTreeMap<NodeId, LogIndex> {
+fn departed(member: &MemberState) -> BTreeMap<NodeId, LogIndex> {
     let mut departed = member.memberships.departed();
     departed.remove(&member.id);
     departed
@@ -582,23 +597,25 @@ fn departed(member: &Member) -> BTreeMap<NodeId, LogIndex> {
 /// Otherwise a learner could end up with the latest log, and no running voter with an entry of that term. A former
 /// leader with an uncommitted promotion of that learner would need the learner's vote and never get it, and would itself
 /// refuse the other voters, whose logs are shorter. The learner doesn't campaign, so no leader would be elected.
-fn gets_entries(member: &Member, peer: NodeId, first_index: LogIndex) -> bool {
+fn gets_entries(member: &MemberState, peer: NodeId, first_index: LogIndex) -> bool {
     first_index <= member.commit_index() || member.membership().is_voter(peer)
 }
 
 /// Offers a snapshot to a follower that needs one.
-fn offer_snapshot(member: &mut Member, peer: NodeId, progress: &Progress) {
+fn offer_snapshot(member: &mut MemberState, peer: NodeId, progress: &FollowerProgress) {
     let Some(stream) = progress.snapshot_stream() else { return };
-    let LogPoint { position: least, chain: least_chain } = member.log.anchor();
+    let PositionWithDigest { position: least, chain: least_chain } = member.log.anchor();
     let offer = InstallSnapshot { term: member.term(), stream, least, least_chain };
     member.send(peer, Message::InstallSnapshot(offer));
 }
 
-fn report(member: &mut Member, peer: NodeId, diagnosis: ProgressDiagnosis, progress: &Progress) {
+fn report(member: &mut MemberState, peer: NodeId, diagnosis: ProgressDiagnosis, progress: &FollowerProgress) {
     let alarm = match diagnosis {
         ProgressDiagnosis::Nothing => return,
-        ProgressDiagnosis::Regressed { matched, reported } => Alarm::FollowerRegressed { peer, matched, reported },
-        ProgressDiagnosis::Frozen => Alarm::FollowerFrozen { peer, match_index: progress.match_index() },
+        ProgressDiagnosis::Regressed { matched, reported } => {
+            ConsensusAlarm::FollowerRegressed { peer, matched, reported }
+        }
+        ProgressDiagnosis::Frozen => ConsensusAlarm::FollowerFrozen { peer, match_index: progress.match_index() },
     };
     member.alarm(alarm);
 }

@@ -32,7 +32,7 @@
 //! - A **head** is an entry's header: its *position* (term and index), kind, size and digests. The **body** is the
 //!   command. A **payload** is bulk data that a command refers to but doesn't contain.
 //! - An entry's **chain digest** is a hash of that entry and all earlier ones. With the position, it forms a
-//!   [`LogPoint`].
+//!   [`PositionWithDigest`].
 //! - The **anchor** is the point just before the first log entry: the last compaction or snapshot, or *genesis*.
 //! - A **batch** ([`PersistBatch`]) must be persisted atomically. Its *ticket* is exchanged for a *receipt* once it is
 //!   durable. A **sealed** message can only be sent with that receipt, so nothing is acknowledged before it is durable.
@@ -53,8 +53,8 @@
 //! ```
 //! use std::collections::VecDeque;
 //!
-//! use blockraft_core::{BodyHead, Config, Input, ProposalTicket, Raft, RestoredState};
-//! use blockraft_types::{ClusterId, EntryHead, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role};
+//! use blockraft_core::{BodySizeAndDigest, Config, Input, ProposalTicket, Raft, RestoredState};
+//! use blockraft_types::{ClusterId, EntryMetadata, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role};
 //!
 //! let ids = [NodeId(1), NodeId(2), NodeId(3)];
 //! let members = Membership::of_voters(ids.map(|id| (id, Incarnation::from_bytes([id.0 as u8; 16]))));
@@ -64,7 +64,7 @@
 //!     let restored = RestoredState::born(id, cluster, GroupId(0), members.clone());
 //!     Raft::new(Config::default(), id.0, restored).expect("a newborn member contradicts nothing")
 //! });
-//! let mut logs: [Vec<EntryHead>; 3] = Default::default();
+//! let mut logs: [Vec<EntryMetadata>; 3] = Default::default();
 //! let mut network = VecDeque::new();
 //! let mut proposed = false;
 //! let mut applied = [LogIndex::ZERO; 3];
@@ -73,7 +73,7 @@
 //!     for (at, raft) in rafts.iter_mut().enumerate() {
 //!         raft.step(Input::Tick);
 //!         if raft.role() == Role::Leader && !proposed {
-//!             let bodies = vec![BodyHead::of(b"a command").expect("small")];
+//!             let bodies = vec![BodySizeAndDigest::of(b"a command").expect("small")];
 //!             raft.step(Input::Propose { ticket: ProposalTicket(1), bodies });
 //!             proposed = true;
 //!         }
@@ -125,7 +125,7 @@
 //! **Appending an entry** (Raft paper, sections 5.3 and 5.4; script 01, and 03 for figure 8)
 //!
 //! 1. [`Input::Propose`] reaches `Leader::propose`, which appends the heads to the log and to the next batch.
-//! 2. [`take_ready`](Raft::take_ready) returns the batch as [`PersistBatch`] and, from `Progress::next_range`, an
+//! 2. [`take_ready`](Raft::take_ready) returns the batch as [`PersistBatch`] and, from `FollowerProgress::next_range`, an
 //!    [`AppendRange`] for each follower whose in-flight window isn't full: the leader's disk and the network work in
 //!    parallel (thesis 10.2.1).
 //! 3. `Follower::append` refuses unless the preceding entry matches. Otherwise the follower drops conflicting entries,
@@ -174,11 +174,11 @@
 //! | Log Matching (5.3) | `match_prev` and `merge` of `follower.rs`, by terms; chain digests prove the match where they are held |
 //! | Leader Completeness (5.4) | `Member::respond_to_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
 //! | State Machine Safety (5.4.3) | `Member::commit_to` and `Member::truncate_from` assert it; `Member::take_committed` returns only durable entries |
-//! | State Machine Safety after a disk loses acknowledged entries | `Recovery`, which documents the rule and its proof; script 17 |
-//! | nothing is acknowledged before it is durable | `Durability` numbers the batches, [`SealedMessage`] waits |
+//! | State Machine Safety after a disk loses acknowledged entries | `LostTailRecovery`, which documents the rule and its proof; script 17 |
+//! | nothing is acknowledged before it is durable | `PersistTracker` numbers the batches, [`MessageAwaitingPersist`] waits |
 //! | any two majorities that could decide at the same time share a member (6) | `Leader::plan_change`, `reconfiguration`, `MembershipHistory` |
 //! | a read sees every write that was acknowledged before the read began (thesis 6.4) | `PendingReads`, `Leader::may_read` |
-//! | a stale response can't be mistaken for a current one | `Progress` by stream, except for acknowledgements; `Candidate` by campaign, `PendingReads` by round |
+//! | a stale response can't be mistaken for a current one | `FollowerProgress` by stream, except for acknowledgements; `Candidate` by campaign, `PendingReads` by round |
 //!
 //! # Reading order
 //!
@@ -241,7 +241,7 @@
 //! 3. **Persist in order.** Write each [`PersistBatch`] batch atomically, in the order returned. Once a batch would survive
 //!    a power failure, redeem its ticket and submit [`Input::Persisted`]. Several batches may be in flight. If a write
 //!    or sync fails, stop the member without redeeming or retrying.
-//! 4. **Respect seals.** Send a [`SealedMessage`] message only after its receipt has unsealed it. Drop all sealed messages on
+//! 4. **Respect seals.** Send a [`MessageAwaitingPersist`] only after its receipt has unsealed it. Drop all sealed messages on
 //!    restart.
 //! 5. **Fill ranges.** For each [`AppendRange`], read the entries from the batches returned so far (durable or not),
 //!    pass them to [`AppendRange::fill`], and send the message with the bodies. Submit [`Input::AppendSent`] before any
@@ -265,8 +265,8 @@
 //! 11. **Never reuse an id.** A node that lost its disk needs a new id. Before they reach the core, reject messages
 //!     from removed ids and from incarnations that don't match the configuration. Connect to the members in
 //!     [`Ready::membership`].
-//! 12. **Report alarms.** An [`Alarm`] is meant for the operator; the member takes the safe action by itself. The
-//!     alarm's [proof](Alarm::proves) distinguishes a slow member from corruption and from bugs.
+//! 12. **Report alarms.** A [`ConsensusAlarm`] is meant for the operator; the member takes the safe action by itself. The
+//!     alarm's [proof](ConsensusAlarm::proves) distinguishes a slow member from corruption and from bugs.
 //!
 //! # Errors
 //!
@@ -276,7 +276,7 @@
 //! # Limits
 //!
 //! All limits are set in [`Options`]. The configured timeouts are minimums: if members respond slowly, or disks are
-//! slow to persist a vote, a member [waits longer](config::TimeoutBasis) automatically. A group has at most
+//! slow to persist a vote, a member [waits longer](config::ElectionTimeoutBasis) automatically. A group has at most
 //! [`MEMBERS_MAX`](blockraft_types::membership::MEMBERS_MAX) members. Snapshots are offered and installed here; the
 //! driver transfers them.
 #![no_std]
@@ -327,19 +327,19 @@ pub mod restored;
 pub mod status;
 mod successor;
 
-pub use alarm::{Alarm, AlarmConclusion};
-pub use append_range::{AppendRange, AppendSent};
-pub use config::{Config, ConfigError, Options, TimeoutBasis};
-pub use input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
-pub use log_point::LogPoint;
+pub use alarm::{AlarmDamageKind, ConsensusAlarm};
+pub use append_range::{AppendRange, SentAppendReport};
+pub use config::{Config, ConfigError, ElectionTimeoutBasis, Options};
+pub use input::{BodySizeAndDigest, Input, MembershipChangeTicket, ProposalTicket, ReadTicket};
+pub use log_point::PositionWithDigest;
 pub use raft::Raft;
 pub use ready::{PersistBatch, Ready};
 pub use restored::{RestoreError, RestoredState};
-pub use sealed::SealedMessage;
+pub use sealed::MessageAwaitingPersist;
 pub use snapshot::{Snapshot, SnapshotOffer};
 pub use status::Status;
-pub use successor::IneligibleReason;
-pub use transit::TransitProgress;
+pub use successor::SuccessorIneligibility;
+pub use transit::MessageTransitProgress;
 
 #[cfg(test)]
 mod tests;

@@ -5,16 +5,16 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use blockraft_types::{ChainDigest, EntryHead, LogIndex, Position, Term};
+use blockraft_types::{ChainDigest, EntryMetadata, LogIndex, Position, Term};
 
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LogView {
     /// The point before the first entry, up to which the log is compacted.
-    anchor: LogPoint,
+    anchor: PositionWithDigest,
     /// The last entry; the anchor if the log is empty. `anchor.index <= last.index`.
-    last: LogPoint,
+    last: PositionWithDigest,
     /// The first position of each term after the anchor, ascending in term and index. Every position begins a *run* of
     /// entries with equal terms.
     terms: Vec<Position>,
@@ -36,10 +36,10 @@ struct TailEntry {
 impl LogView {
     /// A log that ends at `before_tail` followed by `tail`. The caller has checked that the parts fit.
     pub(crate) fn new(
-        anchor: LogPoint,
-        last: LogPoint,
+        anchor: PositionWithDigest,
+        last: PositionWithDigest,
         terms: Vec<Position>,
-        tail: &[EntryHead],
+        tail: &[EntryMetadata],
         tail_entries_max: u64,
     ) -> Self {
         let before_tail = match tail.first() {
@@ -52,11 +52,11 @@ impl LogView {
         log
     }
 
-    pub(crate) const fn anchor(&self) -> LogPoint {
+    pub(crate) const fn anchor(&self) -> PositionWithDigest {
         self.anchor
     }
 
-    pub(crate) const fn last(&self) -> LogPoint {
+    pub(crate) const fn last(&self) -> PositionWithDigest {
         self.last
     }
 
@@ -128,10 +128,10 @@ impl LogView {
     }
 
     /// Adds the next entries.
-    pub(crate) fn append(&mut self, heads: &[EntryHead]) {
+    pub(crate) fn append(&mut self, heads: &[EntryMetadata]) {
         let Some(newest) = heads.last() else { return };
         let mut previous = self.last.position;
-        for &EntryHead { position, .. } in heads {
+        for &EntryMetadata { position, .. } in heads {
             assert!(position.index == previous.index.next(), "the log has no gaps");
             assert!(previous.term <= position.term, "terms never decrease along the log");
             if self.terms.last().is_none_or(|first| first.term != position.term) {
@@ -139,7 +139,7 @@ impl LogView {
             }
             previous = position;
         }
-        self.last = LogPoint { position: newest.position, chain: newest.chain };
+        self.last = PositionWithDigest { position: newest.position, chain: newest.chain };
         self.extend_tail(heads);
     }
 
@@ -156,7 +156,7 @@ impl LogView {
             self.terms.pop();
         }
         let term = self.terms.last().map_or(self.anchor.position.term, |first| first.term);
-        self.last = LogPoint { position: Position { term, index: index.previous() }, chain: before };
+        self.last = PositionWithDigest { position: Position { term, index: index.previous() }, chain: before };
         if self.tail.is_empty() {
             self.before_tail = Some(before);
         }
@@ -172,7 +172,7 @@ impl LogView {
     }
 
     /// The entries up to and including `point` are gone from the log.
-    pub(crate) fn compact(&mut self, point: LogPoint) {
+    pub(crate) fn compact(&mut self, point: PositionWithDigest) {
         assert!(self.anchor.position.index < point.position.index, "the compaction index must increase");
         assert!(point.position.index <= self.last_index(), "the compaction point must be in the log");
         let first = point.position.index.next();
@@ -187,7 +187,7 @@ impl LogView {
     }
 
     /// A snapshot of all entries up to `point` replaces the log.
-    pub(crate) fn reset(&mut self, point: LogPoint) {
+    pub(crate) fn reset(&mut self, point: PositionWithDigest) {
         *self = Self::new(point, point, Vec::new(), &[], self.tail_entries_max);
     }
 
@@ -200,7 +200,7 @@ impl LogView {
         LogIndex(self.last_index().0.saturating_sub(self.tail.len() as u64))
     }
 
-    fn extend_tail(&mut self, heads: &[EntryHead]) {
+    fn extend_tail(&mut self, heads: &[EntryMetadata]) {
         self.tail.extend(heads.iter().map(|head| TailEntry { chain: head.chain, body_bytes: head.body_bytes }));
         self.tail_bytes += heads.iter().map(|head| u64::from(head.body_bytes)).sum::<u64>();
         while self.tail.len() as u64 > self.tail_entries_max {

@@ -5,43 +5,43 @@
 
 use alloc::vec::Vec;
 
-use blockraft_types::message::{Ballot, CampaignId, RequestVote, RequestVoteReply, VoteVerdict};
+use blockraft_types::message::{CampaignId, ElectionPhase, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, HardState, LogIndex, LostTail, Membership, Message, NodeId,
+    BodyDigest, ChainDigest, EntryKind, EntryMetadata, HardState, LogIndex, LostLogTail, Membership, Message, NodeId,
     PersistReceipt, Position, Term,
 };
 
-use crate::abstention::Abstention;
-use crate::alarm::Alarm;
+use crate::abstention::ElectionAbstention;
+use crate::alarm::ConsensusAlarm;
 use crate::config::{Config, Options};
 use crate::decaying_estimate::DecayingEstimate;
-use crate::durability::{Durability, NextBatch};
+use crate::durability::{NextPersistBatch, PersistTracker};
 use crate::election_clock::ElectionClock;
 use crate::election_timing::ElectionTiming;
-use crate::input::BodyHead;
-use crate::log_point::LogPoint;
+use crate::input::BodySizeAndDigest;
+use crate::log_point::PositionWithDigest;
 use crate::log_view::LogView;
 use crate::membership_history::MembershipHistory;
 use crate::outbox::Outbox;
 use crate::quorum::VoterSet;
 use crate::ready::{CommittedRange, PersistBatch};
-use crate::recovery::Recovery;
+use crate::recovery::LostTailRecovery;
 use crate::snapshot::Snapshot;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Member {
+pub(crate) struct MemberState {
     pub(crate) id: NodeId,
     pub(crate) config: Config,
     pub(crate) log: LogView,
     pub(crate) memberships: MembershipHistory,
-    pub(crate) durability: Durability,
+    pub(crate) durability: PersistTracker,
     pub(crate) clock: ElectionClock,
     election_timing: ElectionTiming,
     pub(crate) outbox: Outbox,
     /// Set while this member must not campaign, because it could not commit as a leader.
-    pub(crate) abstention: Option<Abstention>,
+    pub(crate) abstention: Option<ElectionAbstention>,
     /// Set while the log lacks entries that were lost at its end: this member gives no vote and doesn't campaign.
-    pub(crate) recovery: Option<Recovery>,
+    pub(crate) recovery: Option<LostTailRecovery>,
     /// Every member is known to hold the log durably up to here.
     pub(crate) held_by_all: LogIndex,
     hard_state: HardState,
@@ -68,7 +68,7 @@ enum DiskState {
 
 /// The outcome of installing a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InstallOutcome {
+pub(crate) enum SnapshotInstallOutcome {
     /// The log begins after the snapshot.
     Installed,
     /// The log covers the snapshot.
@@ -80,16 +80,16 @@ pub(crate) struct RestoredMemberState {
     pub(crate) hard_state: HardState,
     pub(crate) applied_index: LogIndex,
     pub(crate) commit_index: LogIndex,
-    pub(crate) recovery: Option<Recovery>,
+    pub(crate) recovery: Option<LostTailRecovery>,
 }
 
-impl Member {
+impl MemberState {
     pub(crate) fn new(
         id: NodeId,
         config: Config,
         log: LogView,
         memberships: MembershipHistory,
-        durability: Durability,
+        durability: PersistTracker,
         clock: ElectionClock,
         memory: RestoredMemberState,
     ) -> Self {
@@ -172,7 +172,7 @@ impl Member {
 }
 
 /// Timeouts: as long as the measured delays require, never shorter than configured.
-impl Member {
+impl MemberState {
     /// One unit of time passed, in any role.
     pub(crate) fn tick(&mut self) {
         if self.election_timing.tick() {
@@ -240,7 +240,7 @@ impl Member {
 }
 
 /// Messages: a message that names a term is never sent before the term is durable.
-impl Member {
+impl MemberState {
     /// Sends `message` as soon as the current term and vote are durable, which they nearly always are already.
     pub(crate) fn send(&mut self, to: NodeId, message: Message) {
         match self.durability.hard_state_waits_for() {
@@ -259,13 +259,13 @@ impl Member {
         }
     }
 
-    pub(crate) fn alarm(&mut self, alarm: Alarm) {
+    pub(crate) fn alarm(&mut self, alarm: ConsensusAlarm) {
         self.outbox.alarms.push(alarm);
     }
 }
 
 /// Terms and votes (Raft paper, sections 5.1, 5.2 and 5.4.1).
-impl Member {
+impl MemberState {
     /// Enters a higher term, in which this member hasn't voted yet (Raft paper, section 5.1).
     pub(crate) fn enter_term(&mut self, term: Term) {
         assert!(self.hard_state.term < term, "terms only grow");
@@ -276,11 +276,11 @@ impl Member {
 
     /// Leaves the last term in which this member may have acknowledged entries that the log has lost. Fails with the
     /// loss if recovery is impossible, because no leader can be elected without this member.
-    pub(crate) fn begin_recovery(&mut self) -> Result<(), LostTail> {
+    pub(crate) fn begin_recovery(&mut self) -> Result<(), LostLogTail> {
         let Some(recovery) = self.recovery.filter(|recovery| recovery.is_in_its_term(self.term())) else {
             return Ok(());
         };
-        if !Recovery::is_possible(self.id, self.voter_set()) {
+        if !LostTailRecovery::is_possible(self.id, self.voter_set()) {
             return Err(recovery.lost());
         }
         self.next_term().into_iter().for_each(|term| self.enter_term(term));
@@ -329,11 +329,11 @@ impl Member {
         let free_now = request.term == self.term() && voted_for.is_none_or(|candidate| candidate == from);
         let free = match request.ballot {
             // Thesis 9.6: a pre-vote is granted like a vote in that term, and changes no state.
-            Ballot::PreVote => self.term() < request.term || free_now,
-            Ballot::Vote => free_now,
+            ElectionPhase::PreVote => self.term() < request.term || free_now,
+            ElectionPhase::Vote => free_now,
         };
         let verdict = if up_to_date && free && self.may_vote() { VoteVerdict::Granted } else { VoteVerdict::Refused };
-        let is_new = request.ballot == Ballot::Vote && self.hard_state.voted_for != Some(from);
+        let is_new = request.ballot == ElectionPhase::Vote && self.hard_state.voted_for != Some(from);
         if verdict == VoteVerdict::Granted && is_new {
             self.hard_state.voted_for = Some(from);
             self.durability.change_hard_state();
@@ -362,30 +362,30 @@ impl Member {
 }
 
 /// The log (Raft paper, section 5.3).
-impl Member {
+impl MemberState {
     /// Appends an entry that this member creates as the leader of the current term.
     pub(crate) fn append_own(&mut self, kind: EntryKind, body_bytes: u32, body_digest: BodyDigest) -> Position {
-        let LogPoint { position: last, chain } = self.log.last();
+        let PositionWithDigest { position: last, chain } = self.log.last();
         let position = Position { term: self.term(), index: last.index.next() };
-        self.append_all(Vec::from([EntryHead::chained(chain, position, kind, body_bytes, body_digest)]));
+        self.append_all(Vec::from([EntryMetadata::chained(chain, position, kind, body_bytes, body_digest)]));
         position
     }
 
     /// Appends commands that this member creates as the leader of the current term.
-    pub(crate) fn append_commands(&mut self, bodies: &[BodyHead]) {
+    pub(crate) fn append_commands(&mut self, bodies: &[BodySizeAndDigest]) {
         let term = self.term();
         let mut last = self.log.last();
         let heads = bodies.iter().map(move |body| {
             let position = Position { term, index: last.position.index.next() };
-            let head = EntryHead::chained(last.chain, position, EntryKind::Command, body.bytes, body.digest);
-            last = LogPoint { position, chain: head.chain };
+            let head = EntryMetadata::chained(last.chain, position, EntryKind::Command, body.bytes, body.digest);
+            last = PositionWithDigest { position, chain: head.chain };
             head
         });
         self.log.append(self.durability.append(heads));
     }
 
     /// Appends entries whose chain digests were checked.
-    pub(crate) fn append_all(&mut self, heads: Vec<EntryHead>) {
+    pub(crate) fn append_all(&mut self, heads: Vec<EntryMetadata>) {
         self.log.append(&heads);
         for head in &heads {
             let EntryKind::Membership(membership) = &head.kind else { continue };
@@ -410,7 +410,7 @@ impl Member {
 }
 
 /// Committed and applied entries, snapshots and compaction (Raft paper, sections 5.4 and 7).
-impl Member {
+impl MemberState {
     /// Marks all entries up to `index` as committed. Moves forward only.
     pub(crate) fn commit_to(&mut self, index: LogIndex) {
         assert!(index <= self.log.last_index(), "only entries in the log can be committed");
@@ -426,20 +426,20 @@ impl Member {
     /// The state machine has applied up to `index`.
     pub(crate) fn applied(&mut self, index: LogIndex) {
         if self.handed_out < index {
-            return self.alarm(Alarm::DriverOverreached { claimed: index, allowed: self.handed_out });
+            return self.alarm(ConsensusAlarm::DriverOverreached { claimed: index, allowed: self.handed_out });
         }
         self.applied_index = self.applied_index.max(index);
     }
 
     /// The log was compacted up to `point`.
-    pub(crate) fn compacted(&mut self, point: LogPoint) {
+    pub(crate) fn compacted(&mut self, point: PositionWithDigest) {
         let index = point.position.index;
         if index <= self.log.anchor().position.index {
             return;
         }
         let allowed = self.compactable_through();
         if allowed < index {
-            self.alarm(Alarm::DriverOverreached { claimed: index, allowed });
+            self.alarm(ConsensusAlarm::DriverOverreached { claimed: index, allowed });
         }
         if index <= self.applied_index && self.log.term_at(index) == Some(point.position.term) {
             self.log.compact(point);
@@ -449,7 +449,11 @@ impl Member {
 
     /// Whether the log covers `point`, which is committed. If the log holds the entry, the commit index advances to
     /// `point`.
-    pub(crate) fn covers(&mut self, from: NodeId, LogPoint { position, chain: theirs }: LogPoint) -> bool {
+    pub(crate) fn covers(
+        &mut self,
+        from: NodeId,
+        PositionWithDigest { position, chain: theirs }: PositionWithDigest,
+    ) -> bool {
         if position.index <= self.commit_index {
             return true;
         }
@@ -457,7 +461,7 @@ impl Member {
             return false;
         }
         if let Some(ours) = self.log.chain_at(position.index).filter(|ours| *ours != theirs) {
-            self.alarm(Alarm::ChainMismatch { from, position, ours, theirs });
+            self.alarm(ConsensusAlarm::ChainMismatch { from, position, ours, theirs });
             return false;
         }
         self.commit_to(position.index);
@@ -466,12 +470,12 @@ impl Member {
 
     /// Installs a complete snapshot. The snapshot replaces a log that lacks the snapshot's last entry; a log with that
     /// entry keeps the later entries (Raft paper, section 7).
-    pub(crate) fn install(&mut self, snapshot: Snapshot) -> InstallOutcome {
+    pub(crate) fn install(&mut self, snapshot: Snapshot) -> SnapshotInstallOutcome {
         let Snapshot { point, membership, membership_index } = snapshot;
         let index = point.position.index;
         assert!(point.position.term <= self.term(), "a snapshot's term must not exceed the current term");
         if self.covers(self.id, point) {
-            return InstallOutcome::Unneeded;
+            return SnapshotInstallOutcome::Unneeded;
         }
         self.log.reset(point);
         self.durability.reset(point, self.commit_index);
@@ -480,12 +484,12 @@ impl Member {
         self.applied_index = index;
         self.handed_out = index;
         self.abstention.take_if(|pledge| pledge.is_settled(&self.log, index));
-        InstallOutcome::Installed
+        SnapshotInstallOutcome::Installed
     }
 }
 
 /// The disk, and effects that wait for durability.
-impl Member {
+impl MemberState {
     /// A persist batch is durable.
     pub(crate) fn persisted(&mut self, receipt: PersistReceipt) {
         match self.durability.confirm(receipt) {
@@ -495,7 +499,7 @@ impl Member {
                 self.update_election_timing();
                 self.end_recovery();
             }
-            Err(_) => self.alarm(Alarm::DriverOverreached {
+            Err(_) => self.alarm(ConsensusAlarm::DriverOverreached {
                 claimed: LogIndex(receipt.number().0),
                 allowed: LogIndex(self.durability.issued().0),
             }),
@@ -523,7 +527,8 @@ impl Member {
 
     /// The next persist batch, if any change waits and not too many batches are in flight.
     pub(crate) fn take_persist(&mut self) -> Option<PersistBatch> {
-        let NextBatch { ticket, carries_hard_state, reset, truncate_from, heads } = self.durability.take_next()?;
+        let NextPersistBatch { ticket, carries_hard_state, reset, truncate_from, heads } =
+            self.durability.take_next()?;
         self.election_timing.issued(ticket.number());
         let hard_state = carries_hard_state.then_some(self.hard_state);
         Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads })

@@ -2,14 +2,16 @@
 
 use alloc::vec::Vec;
 
-use blockraft_types::message::{AppendVerdict, Ballot, RequestVote, RequestVoteReply};
-use blockraft_types::{GroupId, LostTail, Message, NodeId, PersistNumber, Position};
+use blockraft_types::message::{AppendVerdict, ElectionPhase, RequestVote, RequestVoteReply};
+use blockraft_types::{GroupId, LostLogTail, Message, NodeId, PersistBatchNumber, Position};
 
-use crate::alarm::Alarm;
+use crate::alarm::ConsensusAlarm;
 use crate::append_range::AppendRange;
 use crate::buffer_pool::{TermBufferPool, exchange};
-use crate::ready::{AcceptedProposal, ChangeResponse, OutgoingMessage, Ready, RefusedProposal, RefusedRead, SafeRead};
-use crate::sealed::SealedMessage;
+use crate::ready::{
+    AcceptedProposal, ConfirmedRead, MembershipChangeResponse, OutgoingMessage, Ready, RefusedProposal, RefusedRead,
+};
+use crate::sealed::MessageAwaitingPersist;
 use crate::snapshot::SnapshotOffer;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -18,17 +20,17 @@ pub(crate) struct Outbox {
     pub(crate) appends: Vec<AppendRange>,
     pub(crate) accepted: Vec<AcceptedProposal>,
     pub(crate) refused: Vec<RefusedProposal>,
-    pub(crate) reads: Vec<SafeRead>,
+    pub(crate) reads: Vec<ConfirmedRead>,
     pub(crate) refused_reads: Vec<RefusedRead>,
-    pub(crate) changes: Vec<ChangeResponse>,
+    pub(crate) changes: Vec<MembershipChangeResponse>,
     pub(crate) transfer_aborted: Option<NodeId>,
     pub(crate) snapshot_wanted: Option<SnapshotOffer>,
     pub(crate) snapshot_unneeded: Option<Position>,
-    pub(crate) recovered: Option<LostTail>,
-    pub(crate) alarms: Vec<Alarm>,
+    pub(crate) recovered: Option<LostLogTail>,
+    pub(crate) alarms: Vec<ConsensusAlarm>,
     pub(crate) term_buffers: TermBufferPool,
     /// Sealed messages. A message waits here until its batch is handed out.
-    sealed: Vec<SealedMessage>,
+    sealed: Vec<MessageAwaitingPersist>,
 }
 
 impl Outbox {
@@ -41,19 +43,19 @@ impl Outbox {
     pub(crate) fn seal(
         &mut self,
         group: GroupId,
-        number: PersistNumber,
-        issued: PersistNumber,
+        number: PersistBatchNumber,
+        issued: PersistBatchNumber,
         to: NodeId,
         message: Message,
     ) {
         if issued < number {
             self.sealed.retain(|sealed| !supersedes(to, &message, sealed.receiver(), sealed.message()));
         }
-        self.sealed.push(SealedMessage::new(group, number, to, message));
+        self.sealed.push(MessageAwaitingPersist::new(group, number, to, message));
     }
 
     /// Whether no effect can be handed out yet. Sealed messages wait for the first batch after `issued`.
-    pub(crate) fn has_nothing_due(&self, issued: PersistNumber) -> bool {
+    pub(crate) fn has_nothing_due(&self, issued: PersistBatchNumber) -> bool {
         let Self {
             messages,
             appends,
@@ -86,7 +88,7 @@ impl Outbox {
     }
 
     /// Moves the effects that are due into `ready`, in exchange for its buffers.
-    pub(crate) fn hand_out(&mut self, issued: PersistNumber, ready: &mut Ready) {
+    pub(crate) fn hand_out(&mut self, issued: PersistBatchNumber, ready: &mut Ready) {
         exchange(&mut self.messages, &mut ready.messages);
         exchange(&mut self.appends, &mut ready.appends);
         exchange(&mut self.accepted, &mut ready.accepted);
@@ -137,8 +139,8 @@ fn supersedes(to: NodeId, newer: &Message, older_to: NodeId, older: &Message) ->
 const fn is_pre_vote(message: &Message) -> bool {
     matches!(
         message,
-        Message::RequestVote(RequestVote { ballot: Ballot::PreVote, .. })
-            | Message::RequestVoteReply(RequestVoteReply { ballot: Ballot::PreVote, .. })
+        Message::RequestVote(RequestVote { ballot: ElectionPhase::PreVote, .. })
+            | Message::RequestVoteReply(RequestVoteReply { ballot: ElectionPhase::PreVote, .. })
     )
 }
 

@@ -7,7 +7,7 @@
 //! and a follower drops entries only where the logs differ. So a follower that held the leader's log up to an entry
 //! holds that entry as long as the term lasts, whichever stream carried the acknowledgement. An acknowledgement of an
 //! earlier term gives no such promise: another leader may have replaced the entries since. `Raft::receive` drops those,
-//! and a `Progress` lives for one term of one leader. If late acknowledgements didn't count, a slow link, on which
+//! and a `FollowerProgress` lives for one term of one leader. If late acknowledgements didn't count, a slow link, on which
 //! acknowledgements take longer than the leader's resend timeout, might never commit an entry.
 //!
 //! An append counts as lost when responses to later heartbeats have arrived without an acknowledgement, and more time
@@ -15,31 +15,31 @@
 //! acknowledgements do: the time condition avoids resends to a follower whose disk is only occasionally slow. From
 //! every state, a bounded number of heartbeat responses leads to another append.
 
-use blockraft_types::message::{AppendVerdict, ConflictHint, HeartbeatReply, ReadRound, StreamEpoch};
+use blockraft_types::message::{AppendVerdict, ConflictHint, HeartbeatReply, ReadRound, ReplicationStreamEpoch};
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
-use crate::append_range::{AppendRange, AppendSent};
+use crate::append_range::{AppendRange, SentAppendReport};
 use crate::buffer_pool::TermBufferPool;
 use crate::config::Config;
 use crate::decaying_estimate::DecayingEstimate;
-use crate::inflight::Inflight;
-use crate::log_point::LogPoint;
+use crate::inflight::InflightAppends;
+use crate::log_point::PositionWithDigest;
 use crate::log_view::LogView;
 use crate::status::{ProgressState, ProgressStatus};
-use crate::transit::TransitProgress;
+use crate::transit::MessageTransitProgress;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Progress {
+pub(crate) struct FollowerProgress {
     state: ReplicationState,
     /// The last entry known to be durable on the follower. `match_index < next_index`.
     match_index: LogIndex,
     next_index: LogIndex,
-    stream: StreamEpoch,
+    stream: ReplicationStreamEpoch,
     /// The last entry sent in this stream; at least `match_index`.
     sent_through: LogIndex,
     /// The last entry sent in any stream: the follower can't have matched more.
     sent_ever: LogIndex,
-    inflight: Inflight,
+    inflight: InflightAppends,
     fill_state: AppendFillState,
     /// The last round that the follower responded to.
     acknowledged_round: ReadRound,
@@ -56,7 +56,7 @@ pub(crate) struct Progress {
     /// number of fast acknowledgements, and doesn't decay while none arrives.
     is_fading: bool,
     /// An unacknowledged entry: the stream, the index, and the ticks since sending.
-    timed_entry: Option<(StreamEpoch, LogIndex, u32)>,
+    timed_entry: Option<(ReplicationStreamEpoch, LogIndex, u32)>,
     /// A heartbeat that has no response yet, and the ticks since sending.
     timed_round: Option<(ReadRound, u32)>,
     /// The round of a heartbeat, and an entry that the follower was known to hold then: the response must not report
@@ -66,7 +66,7 @@ pub(crate) struct Progress {
     silent_ticks: u32,
     /// Ticks since the follower was last up to date, made progress, or had a valid reason not to.
     frozen_ticks: u32,
-    freeze: FreezeAlarmState,
+    freeze: FrozenFollowerAlarmState,
     /// The entry that the follower holds back until its payload is durable.
     waiting_for: Option<LogIndex>,
     /// The last commit index sent to the follower.
@@ -84,7 +84,7 @@ struct AckWait {
 }
 
 /// Streams start at 1: no leader uses stream zero.
-const FIRST_STREAM: StreamEpoch = StreamEpoch(1);
+const FIRST_STREAM: ReplicationStreamEpoch = ReplicationStreamEpoch(1);
 
 /// An append counts as lost after responses to this many later heartbeats without an acknowledgement. The first
 /// response may have overtaken the acknowledgement.
@@ -111,7 +111,7 @@ enum ProbeWait {
 
 /// Whether an alarm has reported the follower as frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum FreezeAlarmState {
+enum FrozenFollowerAlarmState {
     Untold,
     Told,
 }
@@ -150,9 +150,9 @@ pub(crate) struct LeaderView<'a> {
 
 /// The entries to be sent next are compacted here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NeedsSnapshot;
+pub(crate) struct SnapshotNeededError;
 
-impl Progress {
+impl FollowerProgress {
     /// The initial progress of a follower, which starts by probing at the end of the log (Raft paper, section 5.3).
     ///
     /// `response` is how long the follower took to respond as a voter.
@@ -164,7 +164,7 @@ impl Progress {
             stream: FIRST_STREAM,
             sent_through: LogIndex::ZERO,
             sent_ever: LogIndex::ZERO,
-            inflight: Inflight::default(),
+            inflight: InflightAppends::default(),
             fill_state: AppendFillState::None,
             acknowledged_round: ReadRound(0),
             begun_round: ReadRound(0),
@@ -178,7 +178,7 @@ impl Progress {
             must_still_hold: None,
             silent_ticks: 0,
             frozen_ticks: 0,
-            freeze: FreezeAlarmState::Untold,
+            freeze: FrozenFollowerAlarmState::Untold,
             waiting_for: None,
             told_commit: LogIndex::ZERO,
         }
@@ -198,7 +198,7 @@ impl Progress {
     }
 
     /// The stream in which a snapshot is offered, if any.
-    pub(crate) fn snapshot_stream(&self) -> Option<StreamEpoch> {
+    pub(crate) fn snapshot_stream(&self) -> Option<ReplicationStreamEpoch> {
         (self.state == ReplicationState::Snapshot).then_some(self.stream)
     }
 
@@ -223,10 +223,10 @@ impl Progress {
     }
 
     /// A large message to or from the follower has progressed.
-    pub(crate) fn in_transit(&mut self, transit: TransitProgress) {
+    pub(crate) fn in_transit(&mut self, transit: MessageTransitProgress) {
         self.silent_ticks = 0;
         self.is_link_busy = true;
-        if transit == TransitProgress::Confirmed {
+        if transit == MessageTransitProgress::Confirmed {
             self.delayed_round = self.begun_round;
             self.await_acknowledgement();
         }
@@ -247,14 +247,15 @@ impl Progress {
         let behind = self.match_index < last && self.waiting_for.is_none();
         if !behind || self.is_fenced() || self.state == ReplicationState::Snapshot {
             self.frozen_ticks = 0;
-            self.freeze = FreezeAlarmState::Untold;
+            self.freeze = FrozenFollowerAlarmState::Untold;
             return ProgressDiagnosis::Nothing;
         }
         self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
-        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < timeout || self.silent_ticks >= timeout {
+        if self.freeze == FrozenFollowerAlarmState::Told || self.frozen_ticks < timeout || self.silent_ticks >= timeout
+        {
             return ProgressDiagnosis::Nothing;
         }
-        self.freeze = FreezeAlarmState::Told;
+        self.freeze = FrozenFollowerAlarmState::Told;
         ProgressDiagnosis::Frozen
     }
 
@@ -292,7 +293,7 @@ impl Progress {
         to: NodeId,
         source: LeaderView<'_>,
         buffer_pool: &mut TermBufferPool,
-    ) -> Option<Result<AppendRange, NeedsSnapshot>> {
+    ) -> Option<Result<AppendRange, SnapshotNeededError>> {
         let LeaderView { term, log, readable, commit_index, config } = source;
         if self.fill_state != AppendFillState::None {
             return None;
@@ -311,13 +312,13 @@ impl Progress {
         }
         let Some(prev_term) = log.term_at(prev_index) else {
             self.state = ReplicationState::Snapshot;
-            return Some(Err(NeedsSnapshot));
+            return Some(Err(SnapshotNeededError));
         };
         let last = prev_index.plus(config.options().append_entries_max).min(readable);
         let known = [last, prev_index.next()].into_iter().find_map(|index| {
             let term = log.term_at(index)?;
             let chain = log.chain_at(index)?;
-            (prev_index < index).then_some(LogPoint { position: Position { term, index }, chain })
+            (prev_index < index).then_some(PositionWithDigest { position: Position { term, index }, chain })
         });
         self.fill_state = AppendFillState::Out { prev: prev_index };
         if self.inflight.is_empty() {
@@ -339,7 +340,7 @@ impl Progress {
     }
 
     /// Records that the driver sent the requested range, or as much of it as fitted.
-    pub(crate) fn sent(&mut self, sent: AppendSent) {
+    pub(crate) fn sent(&mut self, sent: SentAppendReport) {
         let prev = sent.prev;
         self.sent_ever = self.sent_ever.max(sent.last);
         if sent.stream != self.stream || self.fill_state != (AppendFillState::Out { prev }) {
@@ -370,7 +371,7 @@ impl Progress {
     /// Handles a response to an append of this term.
     pub(crate) fn on_response(
         &mut self,
-        stream: StreamEpoch,
+        stream: ReplicationStreamEpoch,
         verdict: AppendVerdict,
         log: &LogView,
     ) -> ProgressDiagnosis {
@@ -394,10 +395,10 @@ impl Progress {
         }
     }
 
-    fn matched(&mut self, stream: StreamEpoch, match_index: LogIndex) {
+    fn matched(&mut self, stream: ReplicationStreamEpoch, match_index: LogIndex) {
         if self.match_index < match_index {
             self.frozen_ticks = 0;
-            self.freeze = FreezeAlarmState::Untold;
+            self.freeze = FrozenFollowerAlarmState::Untold;
         }
         // After a resend, an acknowledgement doesn't show how long the first attempt took.
         if let Some((timed, _, ticks)) = self.timed_entry.take_if(|(_, entry, _)| *entry <= match_index)
@@ -452,7 +453,7 @@ impl Progress {
 
     /// The follower durably covers all entries up to `last`, by a snapshot or otherwise. Replication continues after
     /// `last` if this log holds that entry or begins directly after.
-    pub(crate) fn installed(&mut self, stream: StreamEpoch, last: Position, log: &LogView) {
+    pub(crate) fn installed(&mut self, stream: ReplicationStreamEpoch, last: Position, log: &LogView) {
         self.silent_ticks = 0;
         if self.snapshot_stream() == Some(stream) && log.term_at(last.index) == Some(last.term) {
             self.match_index = self.match_index.max(last.index);
@@ -528,7 +529,7 @@ impl Progress {
             self.next_index = self.match_index.next();
         }
         self.state = ReplicationState::Probe(ProbeWait::None);
-        self.stream = StreamEpoch(self.stream.0.saturating_add(1));
+        self.stream = ReplicationStreamEpoch(self.stream.0.saturating_add(1));
         self.sent_through = self.match_index;
         self.inflight.clear();
         self.fill_state = AppendFillState::None;

@@ -9,32 +9,34 @@ mod points;
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use blockraft_types::message::{
-    AppendEntriesReply, AppendVerdict, Ballot, CampaignReason, ConflictHint, HeartbeatReply, InstallSnapshotReply,
-    ReadRound, RequestVote, RequestVoteReply, StreamEpoch, VoteVerdict,
+    AppendEntriesReply, AppendVerdict, CampaignReason, ConflictHint, ElectionPhase, HeartbeatReply,
+    InstallSnapshotReply, ReadRound, ReplicationStreamEpoch, RequestVote, RequestVoteReply, VoteVerdict,
 };
-use blockraft_types::{ChangeRefusal, LogIndex, LostTail, Membership, Message, NodeId, Position, Role, Term};
+use blockraft_types::{
+    LogIndex, LostLogTail, Membership, MembershipChangeRefusal, Message, NodeId, Position, Role, Term,
+};
 
-use crate::alarm::Alarm;
+use crate::alarm::ConsensusAlarm;
 use crate::candidate::Candidate;
 use crate::config::Config;
-use crate::durability::Durability;
+use crate::durability::PersistTracker;
 use crate::election_clock::ElectionClock;
 use crate::follower::Follower;
-use crate::input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
+use crate::input::{BodySizeAndDigest, Input, MembershipChangeTicket, ProposalTicket, ReadTicket};
 use crate::leader::Leader;
 use crate::log_view::LogView;
-use crate::member::{InstallOutcome, Member, RestoredMemberState};
+use crate::member::{MemberState, RestoredMemberState, SnapshotInstallOutcome};
 use crate::ready::{
-    ActiveMembership, ChangeResponse, MembershipStatus, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead,
-    StateChange,
+    ActiveMembership, MembershipChangeResponse, MembershipStatus, ProposalRefusal, ReadRefusal, RefusedProposal,
+    RefusedRead, RoleChange,
 };
-use crate::reconfiguration::ChangeRequest;
-use crate::recovery::Recovery;
+use crate::reconfiguration::MembershipChangeRequest;
+use crate::recovery::LostTailRecovery;
 use crate::restored::{RestoreError, RestoredState};
 use crate::snapshot::Snapshot;
 use crate::status::Status;
-use crate::transit::TransitProgress;
-use crate::transition::Transition;
+use crate::transit::MessageTransitProgress;
+use crate::transition::RoleTransition;
 
 /// One member of one group.
 ///
@@ -42,10 +44,10 @@ use crate::transition::Transition;
 /// same effects.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Raft {
-    member: Member,
+    member: MemberState,
     role: RoleState,
     /// The role, term and leader as reported in the last [`Ready`](crate::Ready).
-    told_state: StateChange,
+    told_state: RoleChange,
     told_membership: ActiveMembership,
 }
 
@@ -70,7 +72,7 @@ impl Raft {
         let (memberships, commit_index) = restored.check()?;
         let RestoredState { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
         let log = LogView::new(anchor, last, terms, &tail, config.options().uncommitted_entries_max);
-        let mut durability = Durability::new(config, group, last.position.index);
+        let mut durability = PersistTracker::new(config, group, last.position.index);
         // A snapshot becomes durable before the term in which it came. Then only the anchor shows the term, and the
         // disk still needs the hard state.
         if hard_state.voted_for.is_none()
@@ -80,19 +82,19 @@ impl Raft {
             durability.change_hard_state();
         }
         let clock = ElectionClock::new(config.options(), seed);
-        let recovery = Recovery::of(lost_tail, last.position.term);
+        let recovery = LostTailRecovery::of(lost_tail, last.position.term);
         let memory = RestoredMemberState { hard_state, applied_index: applied, commit_index, recovery };
-        let mut member = Member::new(id, config, log, memberships, durability, clock, memory);
+        let mut member = MemberState::new(id, config, log, memberships, durability, clock, memory);
         member.begin_recovery().map_err(|lost| RestoreError::Irrecoverable { id, lost })?;
         let role = RoleState::Follower(Follower::of(None));
         let told_membership = active_membership(&member);
-        let told_state = StateChange { role: role.name(&member), term: hard_state.term, leader: None };
+        let told_state = RoleChange { role: role.name(&member), term: hard_state.term, leader: None };
         Ok(Self { member, role, told_state, told_membership })
     }
 
     /// Takes an input.
     ///
-    /// `step` cannot fail: an unsuitable input is dropped, refused, or reported as an [`Alarm`]. No effect is performed
+    /// `step` cannot fail: an unsuitable input is dropped, refused, or reported as a [`ConsensusAlarm`]. No effect is performed
     /// before [`take_ready`](Self::take_ready).
     pub fn step(&mut self, input: Input) {
         match input {
@@ -100,7 +102,9 @@ impl Raft {
             Input::Message { from, message } if from != self.member.id => self.receive(from, message),
             Input::Message { .. } => {}
             Input::Propose { ticket, bodies } => self.propose(ticket, &bodies),
-            Input::ChangeMembership { ticket, change } => self.change_members(ticket, ChangeRequest::Change(&change)),
+            Input::ChangeMembership { ticket, change } => {
+                self.change_members(ticket, MembershipChangeRequest::Change(&change))
+            }
             Input::Read { ticket } => match &mut self.role {
                 RoleState::Leader(leader) => leader.read(&mut self.member, ticket),
                 RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_read(ticket),
@@ -128,7 +132,7 @@ impl Raft {
             }
             Input::StorageStalled => {
                 if self.member.disk_stalled() && !matches!(self.role, RoleState::Follower(_)) {
-                    self.perform(Transition::Follow { leader: None });
+                    self.perform(RoleTransition::Follow { leader: None });
                 }
             }
             Input::PayloadWaiting { index } => {
@@ -140,7 +144,7 @@ impl Raft {
     }
 
     /// Takes an [`Input::Propose`] with borrowed heads, which saves the caller an allocation.
-    pub fn propose(&mut self, ticket: ProposalTicket, bodies: &[BodyHead]) {
+    pub fn propose(&mut self, ticket: ProposalTicket, bodies: &[BodySizeAndDigest]) {
         match &mut self.role {
             RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_proposal(ticket),
@@ -150,13 +154,13 @@ impl Raft {
     /// Asks that exactly `voters` vote: listed learners are promoted and other voters demoted to learners, in one step.
     ///
     /// `based_on` is the [index](ActiveMembership::index) of the committed configuration that the caller has seen. If
-    /// another one is active, the request is refused as [`ChangeRefusal::Outdated`], so it never undoes a later change.
+    /// another one is active, the request is refused as [`MembershipChangeRefusal::Outdated`], so it never undoes a later change.
     /// Otherwise it is handled and reported like an [`Input::ChangeMembership`].
-    pub fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
-        self.change_members(ticket, ChangeRequest::Voters { voters, based_on });
+    pub fn set_voters(&mut self, ticket: MembershipChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
+        self.change_members(ticket, MembershipChangeRequest::Voters { voters, based_on });
     }
 
-    fn change_members(&mut self, ticket: ChangeTicket, request: ChangeRequest<'_>) {
+    fn change_members(&mut self, ticket: MembershipChangeTicket, request: MembershipChangeRequest<'_>) {
         match &mut self.role {
             RoleState::Leader(leader) => leader.change_members(&mut self.member, ticket, request),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_change(ticket),
@@ -171,11 +175,11 @@ impl Raft {
     }
 
     /// Takes a report that a large message of `term`, to or from `peer`, is progressing. Other terms are ignored.
-    pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: TransitProgress) {
+    pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: MessageTransitProgress) {
         if term != self.member.term() || peer == self.member.id {
             return;
         }
-        if transit == TransitProgress::AppendArriving {
+        if transit == MessageTransitProgress::AppendArriving {
             self.follow(peer, term);
         } else if let RoleState::Leader(leader) = &mut self.role {
             leader.in_transit(peer, transit);
@@ -196,8 +200,8 @@ impl Raft {
         Some(self.told_membership.clone())
     }
 
-    fn state(&self) -> StateChange {
-        StateChange { role: self.role(), term: self.term(), leader: self.leader() }
+    fn state(&self) -> RoleChange {
+        RoleChange { role: self.role(), term: self.term(), leader: self.leader() }
     }
 
     fn tick(&mut self) {
@@ -224,7 +228,7 @@ impl Raft {
                 let last = self.member.log.last().position;
                 let hint = ConflictHint { term: None, first_index: last.index.next(), last };
                 let verdict = AppendVerdict::Conflict { prev_index: append.prev.index, hint };
-                let reply = AppendEntriesReply { term: own, stream: StreamEpoch(0), verdict };
+                let reply = AppendEntriesReply { term: own, stream: ReplicationStreamEpoch(0), verdict };
                 self.member.send(from, Message::AppendEntriesReply(reply));
             }
             Message::Heartbeat(_) if named < own => {
@@ -233,7 +237,7 @@ impl Raft {
                 self.member.send(from, Message::HeartbeatReply(reply));
             }
             Message::InstallSnapshot(_) if named < own => {
-                let reply = InstallSnapshotReply { term: own, stream: StreamEpoch(0), last: Position::ZERO };
+                let reply = InstallSnapshotReply { term: own, stream: ReplicationStreamEpoch(0), last: Position::ZERO };
                 self.member.send(from, Message::InstallSnapshotReply(reply));
             }
 
@@ -298,14 +302,14 @@ impl Raft {
         if hears_leader && request.reason == CampaignReason::Timeout {
             return self.member.reply_to_vote(from, request, VoteVerdict::Refused);
         }
-        if request.ballot == Ballot::Vote && self.member.term() < request.term {
+        if request.ballot == ElectionPhase::Vote && self.member.term() < request.term {
             self.enter_term(request.term, None);
         }
         let verdict = self.member.respond_to_vote(from, request);
-        if request.ballot == Ballot::Vote && verdict == VoteVerdict::Granted {
+        if request.ballot == ElectionPhase::Vote && verdict == VoteVerdict::Granted {
             self.member.clock.rewind();
             if let RoleState::Candidate(_) = self.role {
-                self.perform(Transition::Follow { leader: None });
+                self.perform(RoleTransition::Follow { leader: None });
             }
         }
     }
@@ -313,7 +317,7 @@ impl Raft {
     fn receive_vote_reply(&mut self, from: NodeId, reply: RequestVoteReply) {
         self.member.on_vote_response(from, reply.campaign);
         // A granted pre-vote names a term that no member has entered yet; a refusal names the voter's own term.
-        let hypothetical = reply.ballot == Ballot::PreVote && reply.verdict == VoteVerdict::Granted;
+        let hypothetical = reply.ballot == ElectionPhase::PreVote && reply.verdict == VoteVerdict::Granted;
         if self.member.term() < reply.term && !hypothetical {
             return self.hear_later_term(from, reply.term);
         }
@@ -328,7 +332,7 @@ impl Raft {
     /// No member follows a leader whose removal is committed here. After a forced recovery, the former members may
     /// still be alive. Their leader would count this member's acknowledgements for entries that are compacted here,
     /// although different entries were compacted.
-    fn follow(&mut self, from: NodeId, term: Term) -> Option<(&mut Follower, &mut Member)> {
+    fn follow(&mut self, from: NodeId, term: Term) -> Option<(&mut Follower, &mut MemberState)> {
         if self.member.memberships.has_removed(from) {
             return None;
         }
@@ -336,7 +340,7 @@ impl Raft {
             self.enter_term(term, Some(from));
         }
         if let RoleState::Candidate(_) = self.role {
-            self.perform(Transition::Follow { leader: Some(from) });
+            self.perform(RoleTransition::Follow { leader: Some(from) });
         }
         let member = &mut self.member;
         match &mut self.role {
@@ -344,7 +348,7 @@ impl Raft {
             RoleState::Candidate(_) => None,
             RoleState::Leader(_) => {
                 let known = member.id;
-                member.alarm(Alarm::TwoLeaders { term, known, other: from });
+                member.alarm(ConsensusAlarm::TwoLeaders { term, known, other: from });
                 None
             }
         }
@@ -352,7 +356,7 @@ impl Raft {
 
     fn persisted(&mut self) {
         let transition = match &mut self.role {
-            RoleState::Follower(_) => Transition::Stay,
+            RoleState::Follower(_) => RoleTransition::Stay,
             RoleState::Candidate(candidate) => candidate.count(&mut self.member),
             RoleState::Leader(leader) => leader.advance_commit(&mut self.member),
         };
@@ -367,7 +371,7 @@ impl Raft {
             self.enter_term(position.term, None);
         }
         let leads = matches!(self.role, RoleState::Leader(_));
-        if leads || self.member.install(snapshot) == InstallOutcome::Unneeded {
+        if leads || self.member.install(snapshot) == SnapshotInstallOutcome::Unneeded {
             self.member.outbox.snapshot_unneeded = Some(position);
         }
         if let RoleState::Follower(follower) = &self.role {
@@ -380,9 +384,9 @@ impl Raft {
         self.member.outbox.refused.push(RefusedProposal { ticket, reason });
     }
 
-    fn refuse_change(&mut self, ticket: ChangeTicket) {
-        let outcome = Err(ChangeRefusal::NotLeader { leader: self.leader() });
-        self.member.outbox.changes.push(ChangeResponse { ticket, outcome });
+    fn refuse_change(&mut self, ticket: MembershipChangeTicket) {
+        let outcome = Err(MembershipChangeRefusal::NotLeader { leader: self.leader() });
+        self.member.outbox.changes.push(MembershipChangeResponse { ticket, outcome });
     }
 
     fn refuse_read(&mut self, ticket: ReadTicket) {
@@ -401,33 +405,33 @@ impl Raft {
     /// A higher term was seen: the member becomes a follower in that term.
     fn enter_term(&mut self, term: Term, leader: Option<NodeId>) {
         self.member.enter_term(term);
-        self.perform(Transition::Follow { leader });
+        self.perform(RoleTransition::Follow { leader });
     }
 
     /// Performs a requested transition. Winning a pre-vote or a vote may request the next transition at once, up to
     /// three in a row.
-    fn perform(&mut self, transition: Transition) {
+    fn perform(&mut self, transition: RoleTransition) {
         let mut next = transition;
         loop {
             next = match next {
-                Transition::Stay => return,
-                Transition::Follow { leader } => {
+                RoleTransition::Stay => return,
+                RoleTransition::Follow { leader } => {
                     self.member.clock.redraw();
                     self.become_role(RoleState::Follower(Follower::of(leader)));
                     return;
                 }
-                Transition::PreCampaign => {
+                RoleTransition::PreCampaign => {
                     let Some(term) = self.member.next_term() else { return };
                     let candidate = Candidate::begin_pre_vote(&mut self.member, term);
                     self.become_candidate(candidate)
                 }
-                Transition::Campaign { reason } => {
+                RoleTransition::Campaign { reason } => {
                     let Some(term) = self.member.next_term() else { return };
                     self.member.enter_term(term);
                     let candidate = Candidate::begin_vote(&mut self.member, reason);
                     self.become_candidate(candidate)
                 }
-                Transition::Lead => {
+                RoleTransition::Lead => {
                     let leader = Leader::begin(&mut self.member);
                     self.become_role(RoleState::Leader(leader));
                     return;
@@ -437,7 +441,7 @@ impl Raft {
     }
 
     /// Becomes a candidate and counts the member's own vote, which may already be a majority.
-    fn become_candidate(&mut self, mut candidate: Candidate) -> Transition {
+    fn become_candidate(&mut self, mut candidate: Candidate) -> RoleTransition {
         let transition = candidate.count(&mut self.member);
         self.become_role(RoleState::Candidate(candidate));
         transition
@@ -554,7 +558,7 @@ impl Raft {
 
     /// The lost end of this member's log, until the log holds those entries again: meanwhile the member gives no vote.
     #[must_use]
-    pub fn lost_tail(&self) -> Option<LostTail> {
+    pub fn lost_tail(&self) -> Option<LostLogTail> {
         self.member.recovery.map(|recovery| recovery.lost())
     }
 
@@ -573,7 +577,7 @@ impl Raft {
 }
 
 impl RoleState {
-    fn name(&self, member: &Member) -> Role {
+    fn name(&self, member: &MemberState) -> Role {
         match self {
             Self::Follower(_) if member.is_voter() => Role::Follower,
             Self::Follower(_) => Role::Learner,
@@ -583,12 +587,12 @@ impl RoleState {
     }
 }
 
-fn active_membership(member: &Member) -> ActiveMembership {
+fn active_membership(member: &MemberState) -> ActiveMembership {
     let membership = member.membership().clone();
     let index = member.membership_index();
     ActiveMembership { membership, index, membership_status: membership_status(member) }
 }
 
-fn membership_status(member: &Member) -> MembershipStatus {
+fn membership_status(member: &MemberState) -> MembershipStatus {
     if member.membership_is_committed() { MembershipStatus::Committed } else { MembershipStatus::Appended }
 }

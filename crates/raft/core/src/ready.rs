@@ -3,15 +3,15 @@
 use alloc::vec::Vec;
 
 use blockraft_types::{
-    ChangeRefusal, EntryHead, HardState, LogIndex, LostTail, Membership, Message, NodeId, PersistTicket, Position,
-    Role, Term,
+    EntryMetadata, HardState, LogIndex, LostLogTail, Membership, MembershipChangeRefusal, Message, NodeId,
+    PersistTicket, Position, Role, Term,
 };
 
-use crate::alarm::Alarm;
+use crate::alarm::ConsensusAlarm;
 use crate::append_range::AppendRange;
-use crate::input::{ChangeTicket, ProposalTicket, ReadTicket};
-use crate::log_point::LogPoint;
-use crate::sealed::SealedMessage;
+use crate::input::{MembershipChangeTicket, ProposalTicket, ReadTicket};
+use crate::log_point::PositionWithDigest;
+use crate::sealed::MessageAwaitingPersist;
 use crate::snapshot::SnapshotOffer;
 
 /// One ordered batch of effects.
@@ -24,7 +24,7 @@ pub struct Ready {
     /// Messages to send now, in this order per receiver.
     pub messages: Vec<OutgoingMessage>,
     /// Messages to send once their batch is durable.
-    pub sealed: Vec<SealedMessage>,
+    pub sealed: Vec<MessageAwaitingPersist>,
     /// Appends to be filled with entries by the driver.
     pub appends: Vec<AppendRange>,
     /// The batch to make durable as a whole, after all earlier batches.
@@ -37,13 +37,13 @@ pub struct Ready {
     /// Newly committed entries that are durable here, to be applied in order.
     pub committed: Option<CommittedRange>,
     /// Reads that are linearizable once the state machine has applied their index.
-    pub reads: Vec<SafeRead>,
+    pub reads: Vec<ConfirmedRead>,
     /// Reads that can't be confirmed here.
     pub refused_reads: Vec<RefusedRead>,
     /// Role, term and leader, if any of them changed.
-    pub state: Option<StateChange>,
+    pub state: Option<RoleChange>,
     /// The responses to requested membership changes.
-    pub changes: Vec<ChangeResponse>,
+    pub changes: Vec<MembershipChangeResponse>,
     /// The active configuration, if it or its status changed. Connect to its members.
     pub membership: Option<ActiveMembership>,
     /// The target of an abandoned transfer of leadership: proposals are accepted again.
@@ -55,9 +55,9 @@ pub struct Ready {
     /// leads.
     pub snapshot_unneeded: Option<Position>,
     /// The loss from which the member has recovered: the log holds the lost entries again, and the member votes again.
-    pub recovered: Option<LostTail>,
+    pub recovered: Option<LostLogTail>,
     /// Alarms for the operator.
-    pub alarms: Vec<Alarm>,
+    pub alarms: Vec<ConsensusAlarm>,
 }
 
 /// A message and its receiver.
@@ -77,14 +77,14 @@ pub struct PersistBatch {
     /// Install the snapshot from [`Input::InstallSnapshot`](crate::Input). When the state machine is done with all
     /// entries committed before, the snapshot durably becomes its state. Then the log drops all entries and begins
     /// after this point. The rest of the batch follows.
-    pub reset: Option<LogPoint>,
+    pub reset: Option<PositionWithDigest>,
     /// Term and vote, if changed.
     pub hard_state: Option<HardState>,
     /// Drop this entry and all later entries first.
     pub truncate_from: Option<LogIndex>,
     /// Append these entries: contiguous, and starting at `truncate_from` if set. The driver finds each body by position
     /// and digest.
-    pub heads: Vec<EntryHead>,
+    pub heads: Vec<EntryMetadata>,
 }
 
 /// A proposal that was appended.
@@ -138,7 +138,7 @@ pub struct CommittedRange {
 
 /// A confirmed read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct SafeRead {
+pub struct ConfirmedRead {
     /// The id that the caller chose for the read.
     pub ticket: ReadTicket,
     /// Serve the read after the state machine has applied this entry.
@@ -171,16 +171,16 @@ pub enum ReadRefusal {
 
 /// The response to a requested membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ChangeResponse {
+pub struct MembershipChangeResponse {
     /// The id that the caller chose for the change.
-    pub ticket: ChangeTicket,
+    pub ticket: MembershipChangeTicket,
     /// Whether the change was begun.
-    pub outcome: Result<ChangeOutcome, ChangeRefusal>,
+    pub outcome: Result<MembershipChangeOutcome, MembershipChangeRefusal>,
 }
 
 /// The result for a membership change that was not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ChangeOutcome {
+pub enum MembershipChangeOutcome {
     /// The active configuration is already as requested, and committed.
     AlreadySo,
     /// The first entry of the change is in the log. It may still be rolled back.
@@ -212,7 +212,7 @@ pub enum MembershipStatus {
 
 /// Role, term and leader of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct StateChange {
+pub struct RoleChange {
     /// The role.
     pub role: Role,
     /// The term.

@@ -11,11 +11,11 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
-use blockraft_types::{ChangeRefusal, LogIndex, Membership, MembershipChange, NodeId};
+use blockraft_types::{LogIndex, Membership, MembershipChange, MembershipChangeRefusal, NodeId};
 
 /// A request for another configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ChangeRequest<'a> {
+pub(crate) enum MembershipChangeRequest<'a> {
     Change(&'a MembershipChange),
     /// See [`Raft::set_voters`](crate::Raft::set_voters).
     Voters {
@@ -24,13 +24,17 @@ pub(crate) enum ChangeRequest<'a> {
     },
 }
 
-impl ChangeRequest<'_> {
+impl MembershipChangeRequest<'_> {
     /// The configuration that the request produces from `current`, which is committed at `index` and not joint.
-    pub(crate) fn plan(self, current: &Membership, index: LogIndex) -> Result<ChangePlan, ChangeRefusal> {
+    pub(crate) fn plan(
+        self,
+        current: &Membership,
+        index: LogIndex,
+    ) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
         match self {
             Self::Change(change) => plan(current, change),
             // A demotion can be undone, so a late or repeated request must not apply to a later configuration.
-            Self::Voters { based_on, .. } if based_on != index => Err(ChangeRefusal::Outdated { index }),
+            Self::Voters { based_on, .. } if based_on != index => Err(MembershipChangeRefusal::Outdated { index }),
             Self::Voters { voters, .. } => with_voters(current, voters),
         }
     }
@@ -38,59 +42,65 @@ impl ChangeRequest<'_> {
 
 /// The result of planning a change to a configuration that isn't joint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ChangePlan {
+pub(crate) enum MembershipChangePlan {
     AlreadySo,
     Next(Membership),
 }
 
 /// The configuration that `change` produces from `current`, which is not joint.
-pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<ChangePlan, ChangeRefusal> {
+pub(crate) fn plan(
+    current: &Membership,
+    change: &MembershipChange,
+) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
     assert!(!current.is_joint(), "only one membership change may be in progress");
     match change {
         MembershipChange::AddLearner { node, incarnation, address } => {
             if address.as_ref().is_some_and(|address| address.len() > ADDRESS_BYTES_MAX) {
-                return Err(ChangeRefusal::AddressTooLong { node: *node });
+                return Err(MembershipChangeRefusal::AddressTooLong { node: *node });
             }
             match current.incarnation(*node) {
                 Some(known) if known == *incarnation => return Ok(moved(current, *node, address.as_ref())),
-                Some(_) => return Err(ChangeRefusal::OtherIncarnation { node: *node }),
+                Some(_) => return Err(MembershipChangeRefusal::OtherIncarnation { node: *node }),
                 None => {}
             }
             if *node < current.next_id() {
-                return Err(ChangeRefusal::IdUsed { node: *node, next: current.next_id() });
+                return Err(MembershipChangeRefusal::IdUsed { node: *node, next: current.next_id() });
             }
             if MEMBERS_MAX <= current.members().count() {
-                return Err(ChangeRefusal::TooManyMembers);
+                return Err(MembershipChangeRefusal::TooManyMembers);
             }
             let mut next = current.clone();
             next.learners.insert(*node, *incarnation);
             next.addresses.extend(address.clone().map(|address| (*node, address)));
-            Ok(ChangePlan::Next(next))
+            Ok(MembershipChangePlan::Next(next))
         }
         MembershipChange::Reconfigure { promote, remove } => reconfigure(current, promote, remove),
-        MembershipChange::Revert => Err(ChangeRefusal::NothingToRevert),
+        MembershipChange::Revert => Err(MembershipChangeRefusal::NothingToRevert),
     }
 }
 
 /// The configuration in which `node` is reached at `address`; no change if the address is known already, or `None`. The
 /// voters stay the same, so no joint configuration is needed.
-fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> ChangePlan {
+fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> MembershipChangePlan {
     match address {
         Some(address) if current.addresses.get(&node) != Some(address) => {
             let mut next = current.clone();
             next.addresses.insert(node, address.clone());
-            ChangePlan::Next(next)
+            MembershipChangePlan::Next(next)
         }
-        Some(_) | None => ChangePlan::AlreadySo,
+        Some(_) | None => MembershipChangePlan::AlreadySo,
     }
 }
 
 /// The configuration in which exactly `voters` vote, and all other members are learners.
-fn with_voters(current: &Membership, voters: &BTreeSet<NodeId>) -> Result<ChangePlan, ChangeRefusal> {
+fn with_voters(
+    current: &Membership,
+    voters: &BTreeSet<NodeId>,
+) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
     let mut demoted = current.voters.clone();
     demoted.retain(|node, _| !voters.contains(node));
     let mut planned = reconfigure(current, voters, &demoted.keys().copied().collect())?;
-    if let ChangePlan::Next(joint) = &mut planned {
+    if let MembershipChangePlan::Next(joint) = &mut planned {
         joint.learners.append(&mut demoted);
     }
     Ok(planned)
@@ -100,35 +110,35 @@ fn reconfigure(
     current: &Membership,
     promote: &BTreeSet<NodeId>,
     remove: &BTreeSet<NodeId>,
-) -> Result<ChangePlan, ChangeRefusal> {
+) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
     let mut next = current.clone();
     for node in promote {
         if remove.contains(node) {
-            return Err(ChangeRefusal::Contradiction { node: *node });
+            return Err(MembershipChangeRefusal::Contradiction { node: *node });
         }
         if let Some(incarnation) = next.learners.remove(node) {
             next.voters.insert(*node, incarnation);
         } else if !next.voters.contains_key(node) {
-            return Err(ChangeRefusal::NotAMember { node: *node });
+            return Err(MembershipChangeRefusal::NotAMember { node: *node });
         }
     }
     for node in remove {
         if current.next_id() <= *node {
-            return Err(ChangeRefusal::NotAMember { node: *node });
+            return Err(MembershipChangeRefusal::NotAMember { node: *node });
         }
         next.voters.remove(node);
         next.learners.remove(node);
     }
     if next.voters.is_empty() {
-        return Err(ChangeRefusal::NoVoters);
+        return Err(MembershipChangeRefusal::NoVoters);
     }
     if next.voters != current.voters {
         next.outgoing.clone_from(&current.voters);
     }
     if next == *current {
-        return Ok(ChangePlan::AlreadySo);
+        return Ok(MembershipChangePlan::AlreadySo);
     }
-    Ok(ChangePlan::Next(record_removals(current, next)))
+    Ok(MembershipChangePlan::Next(record_removals(current, next)))
 }
 
 /// The configuration after a joint one: only the incoming voters.

@@ -46,7 +46,7 @@
 //! two voters therefore refuse to start a member with a lost tail. While so many members recover at the same time that
 //! the others are no quorum, the group has no leader: enough members with intact logs must come back first.
 
-use blockraft_types::{LostTail, Membership, NodeId, Term};
+use blockraft_types::{LostLogTail, Membership, NodeId, Term};
 
 use crate::quorum::VoterSet;
 
@@ -55,22 +55,22 @@ use crate::quorum::VoterSet;
 /// Only then can `node` recover after its log has lost its end.
 #[must_use]
 pub fn others_can_elect(membership: &Membership, node: NodeId) -> bool {
-    Recovery::is_possible(node, VoterSet::new(membership))
+    LostTailRecovery::is_possible(node, VoterSet::new(membership))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Recovery {
-    lost: LostTail,
+pub(crate) struct LostTailRecovery {
+    lost: LostLogTail,
 }
 
-impl Recovery {
+impl LostTailRecovery {
     /// The recovery for a log that lost its end and now ends durably in `term`; `None` if no loss is known or the log
     /// has recovered from it.
-    pub(crate) fn of(lost: Option<LostTail>, term: Term) -> Option<Self> {
+    pub(crate) fn of(lost: Option<LostLogTail>, term: Term) -> Option<Self> {
         lost.filter(|lost| !lost.is_recovered_by(term)).map(|lost| Self { lost })
     }
 
-    pub(crate) const fn lost(&self) -> LostTail {
+    pub(crate) const fn lost(&self) -> LostLogTail {
         self.lost
     }
 

@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 
 use blockraft_types::{
-    ClusterId, EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position,
+    ClusterId, EntryKind, EntryMetadata, GroupId, HardState, LogIndex, LostLogTail, Membership, NodeId, Position,
 };
 use thiserror::Error;
 
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 use crate::membership_history::MembershipHistory;
 
 /// The state that was durable when the process ended, read back from the log store and the state machine.
@@ -20,9 +20,9 @@ pub struct RestoredState {
     /// Term and vote.
     pub hard_state: HardState,
     /// The point up to which the log is compacted; the genesis point if no entry was ever compacted.
-    pub anchor: LogPoint,
+    pub anchor: PositionWithDigest,
     /// The last entry of the log; equal to `anchor` if the log is empty.
-    pub last: LogPoint,
+    pub last: PositionWithDigest,
     /// The first position of each term after `anchor`, in order.
     pub terms: Vec<Position>,
     /// The last entry that the state machine holds. That entry was committed, so committing starts there or at the
@@ -36,9 +36,9 @@ pub struct RestoredState {
     /// to learn of their removal.
     pub earlier_memberships: Vec<(LogIndex, Membership)>,
     /// The heads of every entry after max(`applied`, `anchor`).
-    pub tail: Vec<EntryHead>,
+    pub tail: Vec<EntryMetadata>,
     /// The known loss at the end of the log, unless the log holds those entries again.
-    pub lost_tail: Option<LostTail>,
+    pub lost_tail: Option<LostLogTail>,
 }
 
 /// Why a member can't start: the parts of a [`RestoredState`] contradict each other, or the member can't recover from a
@@ -82,7 +82,7 @@ pub enum RestoreError {
         /// The member.
         id: NodeId,
         /// The lost entries.
-        lost: LostTail,
+        lost: LostLogTail,
     },
     /// The configuration comes from an entry that isn't applied.
     #[error("the restored membership comes from entry {index}, which has not been applied")]
@@ -159,7 +159,7 @@ impl RestoredState {
     /// A new member with an empty log, in a group that is bootstrapped with `membership`.
     #[must_use]
     pub fn born(id: NodeId, cluster: ClusterId, group: GroupId, membership: Membership) -> Self {
-        let genesis = LogPoint::genesis(cluster, group, &membership);
+        let genesis = PositionWithDigest::genesis(cluster, group, &membership);
         Self {
             id,
             group,

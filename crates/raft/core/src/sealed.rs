@@ -1,6 +1,6 @@
 //! Sealed messages, which can't be sent until a persist batch is durable.
 
-use blockraft_types::{GroupId, Message, NodeId, PersistNumber, PersistReceipt};
+use blockraft_types::{GroupId, Message, NodeId, PersistBatchNumber, PersistReceipt};
 
 /// A message that only the receipt of its batch, or of a later batch, releases.
 ///
@@ -8,21 +8,21 @@ use blockraft_types::{GroupId, Message, NodeId, PersistNumber, PersistReceipt};
 /// messages.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[must_use = "this message must be sent once its write is durable"]
-pub struct SealedMessage {
+pub struct MessageAwaitingPersist {
     group: GroupId,
-    number: PersistNumber,
+    number: PersistBatchNumber,
     to: NodeId,
     message: Message,
 }
 
-impl SealedMessage {
-    pub(crate) const fn new(group: GroupId, number: PersistNumber, to: NodeId, message: Message) -> Self {
+impl MessageAwaitingPersist {
+    pub(crate) const fn new(group: GroupId, number: PersistBatchNumber, to: NodeId, message: Message) -> Self {
         Self { group, number, to, message }
     }
 
     /// The batch that must be durable first.
     #[must_use]
-    pub const fn number(&self) -> PersistNumber {
+    pub const fn number(&self) -> PersistBatchNumber {
         self.number
     }
 

@@ -6,7 +6,7 @@
 
 use blockraft_types::{LogIndex, Membership, NodeId};
 
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 
 /// The state of the group at one point of the log, complete and durable at this member.
 ///
@@ -14,7 +14,7 @@ use crate::log_point::LogPoint;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Snapshot {
     /// The last entry covered.
-    pub point: LogPoint,
+    pub point: PositionWithDigest,
     /// The active configuration at `point`.
     pub membership: Membership,
     /// The entry with the configuration; zero if it is the initial configuration.
@@ -27,5 +27,5 @@ pub struct SnapshotOffer {
     /// The leader.
     pub from: NodeId,
     /// The earliest point that the snapshot has to cover: the leader can send all later entries.
-    pub least: LogPoint,
+    pub least: PositionWithDigest,
 }

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 
-use blockraft_types::{HardState, LogIndex, LostTail, Membership, NodeId, Position, Role};
+use blockraft_types::{HardState, LogIndex, LostLogTail, Membership, NodeId, Position, Role};
 
 use crate::ready::{ActiveMembership, MembershipStatus};
 
@@ -40,7 +40,7 @@ pub struct Status {
     pub membership_index: LogIndex,
     /// The lost end of the log, until the log holds those entries again: meanwhile the member gives no vote and doesn't
     /// campaign.
-    pub lost_tail: Option<LostTail>,
+    pub lost_tail: Option<LostLogTail>,
     /// The target of a transfer of leadership.
     pub transferring_to: Option<NodeId>,
     /// The progress of the other members; empty unless this member leads.

@@ -10,7 +10,7 @@ use crate::status::{ProgressState, ProgressStatus, Status};
 /// Why a member can't take over from the leader now. The first reason that applies is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum IneligibleReason {
+pub enum SuccessorIneligibility {
     /// The member isn't a voter of the incoming configuration.
     NotAVoter,
     /// The leader hasn't heard from the member lately.
@@ -39,12 +39,17 @@ impl Status {
     ///
     /// # Errors
     /// Why `node` can't take over at once.
-    pub fn check_successor(&self, node: NodeId, goal: LogIndex, silence_max: u32) -> Result<(), IneligibleReason> {
+    pub fn check_successor(
+        &self,
+        node: NodeId,
+        goal: LogIndex,
+        silence_max: u32,
+    ) -> Result<(), SuccessorIneligibility> {
         let progress = check_live(&self.membership, node, self.progress.get(&node), silence_max)?;
         if progress.state != ProgressState::Replicate || progress.match_index < goal {
-            Err(IneligibleReason::Behind)
+            Err(SuccessorIneligibility::Behind)
         } else if progress.waiting_for.is_some() {
-            Err(IneligibleReason::WaitingForPayload)
+            Err(SuccessorIneligibility::WaitingForPayload)
         } else {
             Ok(())
         }
@@ -75,16 +80,16 @@ fn check_live<'a>(
     node: NodeId,
     progress: Option<&'a ProgressStatus>,
     silence_max: u32,
-) -> Result<&'a ProgressStatus, IneligibleReason> {
+) -> Result<&'a ProgressStatus, SuccessorIneligibility> {
     // A voter of the outgoing configuration alone would have to hand over again at once.
     if !membership.voters.contains_key(&node) {
-        return Err(IneligibleReason::NotAVoter);
+        return Err(SuccessorIneligibility::NotAVoter);
     }
-    let progress = progress.ok_or(IneligibleReason::Behind)?;
+    let progress = progress.ok_or(SuccessorIneligibility::Behind)?;
     if progress.silent_ticks >= silence_max {
-        Err(IneligibleReason::Silent)
+        Err(SuccessorIneligibility::Silent)
     } else if progress.state == ProgressState::Fenced {
-        Err(IneligibleReason::Fenced)
+        Err(SuccessorIneligibility::Fenced)
     } else {
         Ok(progress)
     }

@@ -5,7 +5,7 @@
 /// A report only postpones timeouts. It never counts towards a vote, a commit or a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum TransitProgress {
+pub enum MessageTransitProgress {
     /// More of an append has arrived from the peer.
     AppendArriving,
     /// More of a request to the leader has arrived from the peer.

@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 use blockraft_types::message::CampaignReason;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Transition {
+pub(crate) enum RoleTransition {
     /// Keep the role.
     Stay,
     /// Follow in the current term; `leader` is set if known.

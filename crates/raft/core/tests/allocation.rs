@@ -7,10 +7,10 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use allocation_counter::measure;
-use blockraft_core::{AppendRange, BodyHead, Config, Input, ProposalTicket, Raft, Ready, RestoredState};
+use blockraft_core::{AppendRange, BodySizeAndDigest, Config, Input, ProposalTicket, Raft, Ready, RestoredState};
 use blockraft_types::membership::MEMBERS_MAX;
 use blockraft_types::{
-    ChainDigest, ClusterId, EntryHead, GroupId, Incarnation, Membership, Message, NodeId, Position, Role,
+    ChainDigest, ClusterId, EntryMetadata, GroupId, Incarnation, Membership, Message, NodeId, Position, Role,
 };
 
 #[test]
@@ -92,7 +92,7 @@ fn steady_allocations(members: u64, entries: u64, recycled: &'static [Buffer]) -
 }
 
 fn propose(raft: &mut Raft) {
-    raft.propose(ProposalTicket(0), &[BodyHead::of(b"a command").unwrap()]);
+    raft.propose(ProposalTicket(0), &[BodySizeAndDigest::of(b"a command").unwrap()]);
 }
 
 fn hash(raft: &Raft) -> u64 {
@@ -120,7 +120,7 @@ struct Member {
     ready: Ready,
     recycled: &'static [Buffer],
     genesis: ChainDigest,
-    log: Vec<EntryHead>,
+    log: Vec<EntryMetadata>,
     allocations: u64,
 }
 

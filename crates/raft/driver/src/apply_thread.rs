@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 use tracing::error;
 
 use crate::effect::ApplyRange;
-use crate::handle::{ApplyProgress, DriverShared};
+use crate::handle::{ApplyProgress, SharedDriverState};
 use crate::inbox::InboxItem;
 use crate::proposals::ProposalResponder;
 use crate::state_machine::{FlushError, StateMachine};
@@ -31,7 +31,7 @@ pub(crate) enum ApplyThread {
         jobs: Sender<StateMachineJob>,
         thread: JoinHandle<()>,
         /// Set if the loop applies quick entries itself.
-        idle: Option<Arc<Mutex<IdleApplier>>>,
+        idle: Option<Arc<Mutex<IdleApplierSlot>>>,
     },
     /// The driver's loop applies the entries itself; `None` once the state machine has stopped.
     InLoop(RefCell<Option<Box<dyn ApplyWorker>>>),
@@ -105,7 +105,7 @@ pub(crate) trait ApplyWorker: Send {
 }
 
 /// Where the apply thread leaves the state machine between its jobs.
-pub(crate) struct IdleApplier {
+pub(crate) struct IdleApplierSlot {
     /// `None` while the thread works, and once the state machine has stopped or failed.
     applier: Option<Box<dyn ApplyWorker>>,
     /// Jobs that were sent to the thread and aren't done. No entry may overtake them.
@@ -160,9 +160,9 @@ impl ApplyThread {
     pub(crate) fn start<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<DriverShared<SM::Output, E>>,
+        shared: Arc<SharedDriverState<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let mut applier = Applier::new(machine, reader, shared, FlushMode::InBackground);
+        let mut applier = EntryApplier::new(machine, reader, shared, FlushMode::InBackground);
         let (jobs, waiting) = mpsc::channel();
         let run = move || while next_jobs(&waiting).is_some_and(|jobs| carry_out_all(&mut applier, jobs)) {};
         Ok(Self::Own { jobs, thread: Builder::new().name("apply".into()).spawn(run)?, idle: None })
@@ -172,10 +172,10 @@ impl ApplyThread {
     pub(crate) fn start_for_slow_jobs<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<DriverShared<SM::Output, E>>,
+        shared: Arc<SharedDriverState<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let idle = Arc::new(Mutex::new(IdleApplier {
-            applier: Some(Box::new(Applier::new(machine, reader, shared, FlushMode::InBackground))),
+        let idle = Arc::new(Mutex::new(IdleApplierSlot {
+            applier: Some(Box::new(EntryApplier::new(machine, reader, shared, FlushMode::InBackground))),
             jobs: 0,
         }));
         let (jobs, waiting) = mpsc::channel();
@@ -188,9 +188,9 @@ impl ApplyThread {
     pub(crate) fn in_loop<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<DriverShared<SM::Output, E>>,
+        shared: Arc<SharedDriverState<SM::Output, E>>,
     ) -> Self {
-        Self::InLoop(RefCell::new(Some(Box::new(Applier::new(machine, reader, shared, FlushMode::InPlace)))))
+        Self::InLoop(RefCell::new(Some(Box::new(EntryApplier::new(machine, reader, shared, FlushMode::InPlace)))))
     }
 
     /// Applies entries, now or soon.
@@ -243,7 +243,7 @@ impl ApplyThread {
 }
 
 /// The main function of the thread `apply` when it shares the state machine with the loop.
-fn run_interleaved(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
+fn run_interleaved(idle: &Mutex<IdleApplierSlot>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
         // Taken for the final job too, so that this thread drops the state machine.
@@ -301,10 +301,10 @@ fn join_front(applier: &dyn ApplyWorker, jobs: &mut VecDeque<StateMachineJob>) {
     }
 }
 
-struct Applier<SM: StateMachine, E: Send + 'static> {
+struct EntryApplier<SM: StateMachine, E: Send + 'static> {
     machine: SM,
     reader: Arc<dyn LogReader>,
-    shared: Arc<DriverShared<SM::Output, E>>,
+    shared: Arc<SharedDriverState<SM::Output, E>>,
     flushes: FlushMode,
     /// The thread `flush`, which reports to the loop itself, and returns whether the flush succeeded.
     flushing: Option<JoinHandle<bool>>,
@@ -318,11 +318,11 @@ enum FlushMode {
     InBackground,
 }
 
-impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
+impl<SM: StateMachine, E: Send + 'static> EntryApplier<SM, E> {
     fn new(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<DriverShared<SM::Output, E>>,
+        shared: Arc<SharedDriverState<SM::Output, E>>,
         flushes: FlushMode,
     ) -> Self {
         Self { machine, reader, shared, flushes, flushing: None }
@@ -415,7 +415,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
     }
 }
 
-impl<SM: StateMachine, E: Send + 'static> ApplyWorker for Applier<SM, E> {
+impl<SM: StateMachine, E: Send + 'static> ApplyWorker for EntryApplier<SM, E> {
     fn carry_out(&mut self, job: StateMachineJob) -> ControlFlow<()> {
         if !matches!(job, StateMachineJob::Apply(_)) && !self.join_flush() {
             return ControlFlow::Break(());
@@ -459,7 +459,7 @@ impl<SM: StateMachine, E: Send + 'static> ApplyWorker for Applier<SM, E> {
     }
 }
 
-impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
+impl<SM: StateMachine, E: Send + 'static> Drop for EntryApplier<SM, E> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.tell(InboxItem::Failed(StopReason::Panicked { thread: "apply" }));
@@ -468,13 +468,13 @@ impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
     }
 }
 
-fn report_flush<O, E>(shared: &DriverShared<O, E>, flushed: Result<Anchor, FlushError>) -> Result<(), StopReason> {
+fn report_flush<O, E>(shared: &SharedDriverState<O, E>, flushed: Result<Anchor, FlushError>) -> Result<(), StopReason> {
     let anchor = flushed.map_err(|source| StopReason::FlushFailed { source: Arc::new(source) })?;
     let _ = shared.inbox.push(InboxItem::Flushed(anchor.position.index));
     Ok(())
 }
 
-fn fail<O, E>(shared: &DriverShared<O, E>, reason: &StopReason) {
+fn fail<O, E>(shared: &SharedDriverState<O, E>, reason: &StopReason) {
     let node = shared.node.0;
     let group = shared.group.0;
     let _ = shared.inbox.push(InboxItem::Failed(reason.clone()));
@@ -489,8 +489,8 @@ mod tests {
     use blockraft_types::LogIndex;
 
     use super::{
-        ApplyRange, ApplyThread, ApplyWorker, Arc, ControlFlow, Entry, IdleApplier, Mutex, Position, StateMachineJob,
-        VecDeque, join_front, mpsc,
+        ApplyRange, ApplyThread, ApplyWorker, Arc, ControlFlow, Entry, IdleApplierSlot, Mutex, Position,
+        StateMachineJob, VecDeque, join_front, mpsc,
     };
 
     struct Unreached;
@@ -527,7 +527,7 @@ mod tests {
     #[test]
     fn a_quick_job_waits_behind_a_job_that_the_thread_has_not_taken_yet() {
         let (jobs, waiting) = mpsc::channel();
-        let idle = Some(Arc::new(Mutex::new(IdleApplier { applier: Some(Box::new(Unreached)), jobs: 0 })));
+        let idle = Some(Arc::new(Mutex::new(IdleApplierSlot { applier: Some(Box::new(Unreached)), jobs: 0 })));
         let apply = ApplyThread::Own { jobs, thread: std::thread::spawn(|| {}), idle };
         apply.flush();
         apply.apply(ApplyRange { first: Position::ZERO.index, last: Position::ZERO, entries: Some(Vec::new()) });

@@ -7,7 +7,7 @@ use blockraft_types::{Entry, LogIndex};
 use crate::held_appends::body_bytes;
 
 #[derive(Debug)]
-pub(crate) struct Backlog {
+pub(crate) struct ApplyBacklog {
     applied: LogIndex,
     /// The body bytes handed to the state machine, by the last index of each range.
     given: VecDeque<(LogIndex, u64)>,
@@ -15,7 +15,7 @@ pub(crate) struct Backlog {
     bytes_max: u64,
 }
 
-impl Backlog {
+impl ApplyBacklog {
     pub(crate) const fn new(applied: LogIndex, bytes_max: u64) -> Self {
         Self { applied, given: VecDeque::new(), bytes: 0, bytes_max }
     }

@@ -11,7 +11,7 @@ use crate::config::CompactionPolicy;
 
 /// Watches the size of the log and keeps the steps of a compaction in order.
 #[derive(Debug)]
-pub(crate) struct Compaction {
+pub(crate) struct LogCompactionTracker {
     configured: CompactionPolicy,
     /// The configured policy, lowered to fit `limit`.
     policy: CompactionPolicy,
@@ -55,7 +55,7 @@ enum CompactionStep {
     },
 }
 
-impl Compaction {
+impl LogCompactionTracker {
     pub(crate) const fn new(policy: CompactionPolicy, anchor: LogIndex) -> Self {
         Self {
             configured: policy,

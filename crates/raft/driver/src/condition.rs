@@ -12,7 +12,7 @@ use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 /// [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct MemberCondition {
+pub struct MemberHealthReport {
     /// The last entry that the state machine has applied.
     pub applied: LogIndex,
     /// Whether the log has reached seven eighths of its [limit](crate::AppendGate::log_bytes_max).
@@ -43,7 +43,7 @@ pub(crate) struct LeadershipHints {
 /// How long a leader's state machine may be behind a voter's before the leader hands over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum LagLimit {
+pub enum LeaderLagLimit {
     /// Three seconds, because the callers of all members wait for the leader's state machine.
     Standard,
     /// This number of ticks.
@@ -54,16 +54,16 @@ pub enum LagLimit {
 
 /// The recent reports of the other members.
 #[derive(Debug)]
-pub(crate) struct ConditionReports {
+pub(crate) struct PeerHealthReports {
     /// The ticks for which a report counts, and for which a member may be behind another one.
     pub(crate) tolerance: u64,
-    members: BTreeMap<NodeId, ConditionReport>,
+    members: BTreeMap<NodeId, ReceivedHealthReport>,
 }
 
 #[derive(Debug, Default)]
-struct ConditionReport {
+struct ReceivedHealthReport {
     tick: u64,
-    condition: MemberCondition,
+    condition: MemberHealthReport,
     /// An entry that the reporting member has applied and the local member hasn't.
     lead: LogGap,
     /// An entry that the local member has applied and the reporting member hasn't.
@@ -84,13 +84,13 @@ impl LogGap {
     }
 }
 
-impl ConditionReports {
+impl PeerHealthReports {
     pub(crate) const fn new(tolerance: u64) -> Self {
         Self { tolerance, members: BTreeMap::new() }
     }
 
     /// Records a report from the member `from`. `applied` is the local applied index.
-    pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: MemberCondition, applied: LogIndex) {
+    pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: MemberHealthReport, applied: LogIndex) {
         let report = self.members.entry(from).or_default();
         report.tick = now;
         report.condition = condition;
@@ -109,7 +109,7 @@ impl ConditionReports {
 
     /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
     pub(crate) fn keeps_up(&self, node: NodeId) -> bool {
-        let keeps_up = |ConditionReport { tick, condition, lag, .. }: &ConditionReport| {
+        let keeps_up = |ReceivedHealthReport { tick, condition, lag, .. }: &ReceivedHealthReport| {
             !condition.is_log_full && lag.age(*tick) < self.tolerance
         };
         self.members.get(&node).is_some_and(keeps_up)
@@ -127,7 +127,7 @@ impl ConditionReports {
 
     /// Like [`is_ready`](Self::is_ready), but also true for a member without a report.
     pub(crate) fn may_be_ready(&self, node: NodeId) -> bool {
-        let is_ready = |ConditionReport { tick, condition, lag, .. }: &ConditionReport| {
+        let is_ready = |ReceivedHealthReport { tick, condition, lag, .. }: &ReceivedHealthReport| {
             !condition.declines_leadership && 3 * lag.age(*tick) <= self.tolerance
         };
         self.is_fit(node) && self.members.get(&node).is_none_or(is_ready)
@@ -148,7 +148,7 @@ impl ConditionReports {
 
     /// The members whose state machines have been ahead of this member's for at least `ticks`.
     pub(crate) fn far_ahead(&self, ticks: u64, applied: LogIndex) -> impl Iterator<Item = NodeId> {
-        let is_ahead = move |ConditionReport { tick, lead, .. }: &ConditionReport| {
+        let is_ahead = move |ReceivedHealthReport { tick, lead, .. }: &ReceivedHealthReport| {
             ticks <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
         };
         self.members.iter().filter(move |(_, report)| is_ahead(report)).map(|(node, _)| *node)

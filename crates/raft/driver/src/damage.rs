@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_types::{LogIndex, NodeId};
 
 #[derive(Debug, Default)]
-pub(crate) struct Damage {
+pub(crate) struct LogDamageTracker {
     /// The entries that have failed a read, each with the error.
     entries: BTreeMap<LogIndex, String>,
     /// The followers of this leader whose next append needs an unreadable entry.
@@ -18,7 +18,7 @@ pub(crate) struct Damage {
     next_alarm: u64,
 }
 
-impl Damage {
+impl LogDamageTracker {
     /// Notes a failed read of the entry at `index`. Returns whether an alarm is due.
     pub(crate) fn add(&mut self, now: u64, index: LogIndex, error: String) -> bool {
         if self.entries.is_empty() {

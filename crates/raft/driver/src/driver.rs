@@ -16,8 +16,8 @@ use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::Instant;
 
-use blockraft_core::ready::{ActiveMembership, ChangeResponse, ReadRefusal};
-use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket};
+use blockraft_core::ready::{ActiveMembership, MembershipChangeResponse, ReadRefusal};
+use blockraft_core::{MembershipChangeTicket, ProposalTicket, ReadTicket};
 use blockraft_log::LogReader;
 use blockraft_types::{GroupId, LogIndex, Membership, Message, NodeId, Role};
 use bytes::Bytes;
@@ -27,19 +27,19 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tracing::{Span, debug, error, info, info_span, trace};
 
 use crate::apply_thread::{ApplyThread, ApplyThreadExit};
-use crate::change::{ChangeError, ChangeResponder};
+use crate::change::{ChangeResponder, MembershipChangeError};
 use crate::clock::TickClock;
 use crate::config::DriverConfig;
 use crate::driver::alarms::trace_alarm;
 use crate::effect::Effect;
-use crate::event::Event;
+use crate::event::ReplicaEvent;
 use crate::gate::AppendGate;
-use crate::handle::{ApplyProgress, DriverHandle, DriverShared, ProposalCapacity};
-use crate::inbox::{Inbox, InboxItem, LogClient};
+use crate::handle::{ApplyProgress, DriverHandle, ProposalCapacity, SharedDriverState};
+use crate::inbox::{Inbox, InboxItem, LogReportReceiver};
 use crate::log_sizes::measure;
 use crate::log_thread::{LogThread, ReadJob};
 use crate::outbox::{Outbox, SendOutcome};
-use crate::proposal::{NotProposed, ProposeError, Unknown};
+use crate::proposal::{ProposalRejection, ProposeError, Unknown};
 use crate::proposals::{PendingProposals, ProposalResponder};
 use crate::read::ReadError;
 use crate::replica::Replica;
@@ -187,7 +187,7 @@ impl Driver {
         if !stores_membership {
             replica.watch_memberships(first_change);
         }
-        let shared = Arc::new(DriverShared {
+        let shared = Arc::new(SharedDriverState {
             node,
             group,
             inbox: Arc::new(Inbox::new(config.messages_max, config.message_bytes_max)),
@@ -209,7 +209,7 @@ impl Driver {
             stop: watch::Sender::new(None),
         });
         let apply = start_apply(state_machine, reader, Arc::clone(&shared))?;
-        let client: Arc<dyn LogClient> = Arc::<Inbox<SM::Output, G::Event>>::clone(&shared.inbox);
+        let client: Arc<dyn LogReportReceiver> = Arc::<Inbox<SM::Output, G::Event>>::clone(&shared.inbox);
         log.register(group, Arc::clone(&client));
         let raft = DriverLoop {
             config,
@@ -239,31 +239,31 @@ impl Driver {
 fn apply_in_loop<SM: StateMachine, E: Send + 'static>(
     machine: SM,
     reader: Arc<dyn LogReader>,
-    shared: Arc<DriverShared<SM::Output, E>>,
+    shared: Arc<SharedDriverState<SM::Output, E>>,
 ) -> io::Result<ApplyThread> {
     Ok(ApplyThread::in_loop(machine, reader, shared))
 }
 
 type StartApply<SM, E> =
-    fn(SM, Arc<dyn LogReader>, Arc<DriverShared<<SM as StateMachine>::Output, E>>) -> io::Result<ApplyThread>;
+    fn(SM, Arc<dyn LogReader>, Arc<SharedDriverState<<SM as StateMachine>::Output, E>>) -> io::Result<ApplyThread>;
 
 struct DriverLoop<O, G: AppendGate> {
     config: DriverConfig,
     replica: Replica<G>,
-    shared: Arc<DriverShared<O, G::Event>>,
+    shared: Arc<SharedDriverState<O, G::Event>>,
     now: fn() -> Instant,
     clock: TickClock,
     /// A reused buffer, which is empty between iterations of the loop.
     effects: Vec<Effect>,
     log: LogThread,
-    client: Arc<dyn LogClient>,
+    client: Arc<dyn LogReportReceiver>,
     outbox: Arc<dyn Outbox>,
     /// Callers whose proposals the core has neither accepted nor refused yet.
     entering: SortedQueueMap<ProposalTicket, ProposalResponder<O>>,
     /// Callers that wait for a read index; all reads of one loop iteration share a ticket.
     reads: BTreeMap<ReadTicket, Vec<ReadResponder>>,
     /// Callers that asked for a membership change.
-    changes: BTreeMap<ChangeTicket, ChangeResponder>,
+    changes: BTreeMap<MembershipChangeTicket, ChangeResponder>,
     newest_ticket: u64,
     tick: u64,
     /// The tick at which a shutdown stops waiting for another leader.
@@ -363,7 +363,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         if !reads.is_empty() {
             let ticket = ReadTicket(self.next_ticket());
             self.reads.insert(ticket, reads);
-            self.replica.step(Event::Read { ticket });
+            self.replica.step(ReplicaEvent::Read { ticket });
         }
         self.perform_all(apply);
         if let Some(reason) = self.contradicted.take() {
@@ -380,7 +380,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
 
     fn tick(&mut self) {
         self.tick += 1;
-        self.replica.step(Event::Tick);
+        self.replica.step(ReplicaEvent::Tick);
         let expired = self.shared.proposals.lock().expire(self.tick);
         for (responder, error) in expired {
             responder.respond(Err(error));
@@ -407,39 +407,40 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
 
     fn take(&mut self, item: InboxItem<O, G::Event>) {
         let event = match item {
-            InboxItem::Message { from, message, bodies } => Event::Received { from, message, bodies },
+            InboxItem::Message { from, message, bodies } => ReplicaEvent::Received { from, message, bodies },
             InboxItem::Propose { term, body, responder } if self.leaving.is_none() => {
                 let ticket = ProposalTicket(self.next_ticket());
                 self.entering.insert(ticket, responder);
-                Event::Propose { ticket, term, body }
+                ReplicaEvent::Propose { ticket, term, body }
             }
             InboxItem::Propose { responder, .. } => {
                 let leader = self.replica.role().leader;
-                return responder.respond(Err(ProposeError::NotProposed { reason: NotProposed::ShuttingDown, leader }));
+                return responder
+                    .respond(Err(ProposeError::NotProposed { reason: ProposalRejection::ShuttingDown, leader }));
             }
             InboxItem::Change { change, responder } => {
-                let ticket = ChangeTicket(self.next_ticket());
+                let ticket = MembershipChangeTicket(self.next_ticket());
                 self.changes.insert(ticket, responder);
-                Event::ChangeMembership { ticket, change }
+                ReplicaEvent::ChangeMembership { ticket, change }
             }
             InboxItem::SetVoters { voters, based_on, responder } => {
-                let ticket = ChangeTicket(self.next_ticket());
+                let ticket = MembershipChangeTicket(self.next_ticket());
                 self.changes.insert(ticket, responder);
                 return self.replica.set_voters(ticket, &voters, based_on);
             }
             InboxItem::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
             InboxItem::Condition { from, condition } => return self.replica.take_report(from, condition),
-            InboxItem::Gate(event) => Event::Gate(event),
-            InboxItem::Transfer { to } => Event::TransferLeadership { to },
-            InboxItem::PeerConnected(peer) => Event::PeerConnected(peer),
-            InboxItem::PeerDisconnected(peer) => Event::PeerDisconnected(peer),
-            InboxItem::Persisted(receipt) => Event::Persisted(receipt),
-            InboxItem::Compacted(anchor) => Event::Compacted { anchor },
-            InboxItem::CompactionRefused { index, what } => Event::CompactionRefused { index, what },
-            InboxItem::EntriesRead { request, result } => Event::EntriesRead { request, result },
-            InboxItem::Applied(index) => Event::Applied { index },
-            InboxItem::Flushed(index) => Event::Flushed { index },
-            InboxItem::Installed(anchor) => Event::Installed { anchor },
+            InboxItem::Gate(event) => ReplicaEvent::Gate(event),
+            InboxItem::Transfer { to } => ReplicaEvent::TransferLeadership { to },
+            InboxItem::PeerConnected(peer) => ReplicaEvent::PeerConnected(peer),
+            InboxItem::PeerDisconnected(peer) => ReplicaEvent::PeerDisconnected(peer),
+            InboxItem::Persisted(receipt) => ReplicaEvent::Persisted(receipt),
+            InboxItem::Compacted(anchor) => ReplicaEvent::Compacted { anchor },
+            InboxItem::CompactionRefused { index, what } => ReplicaEvent::CompactionRefused { index, what },
+            InboxItem::EntriesRead { request, result } => ReplicaEvent::EntriesRead { request, result },
+            InboxItem::Applied(index) => ReplicaEvent::Applied { index },
+            InboxItem::Flushed(index) => ReplicaEvent::Flushed { index },
+            InboxItem::Installed(anchor) => ReplicaEvent::Installed { anchor },
             InboxItem::Read(..) | InboxItem::Shutdown | InboxItem::Failed(_) => {
                 unreachable!("the driver loop handles these items itself")
             }
@@ -503,10 +504,10 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
                 self.respond_to_reads(ticket, Err(error));
             }
             Effect::RoleChanged(role) => self.change_role(role),
-            Effect::ChangeResponse(ChangeResponse { ticket, outcome }) => {
+            Effect::ChangeResponse(MembershipChangeResponse { ticket, outcome }) => {
                 if let Some(responder) = self.changes.remove(&ticket) {
                     // The caller may have dropped the future.
-                    let _ = responder.send(outcome.map_err(ChangeError::Refused));
+                    let _ = responder.send(outcome.map_err(MembershipChangeError::Refused));
                 }
             }
             Effect::MembershipChanged(active_membership) => {
@@ -533,7 +534,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         let dispatch = self.outbox.send(to, self.shared.group, message, bodies);
         // Only lost entries need a report: the core repeats all other messages anyway.
         if dispatch == SendOutcome::Dropped && carries_entries {
-            self.replica.step(Event::Undelivered { to });
+            self.replica.step(ReplicaEvent::Undelivered { to });
         }
     }
 
@@ -569,7 +570,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         self.leaving = Some(self.tick + successor.map_or(0, |_| u64::from(self.config.handover_ticks_max)));
         if let Some(to) = successor {
             info!(to = to.0, "handing_over");
-            self.replica.step(Event::TransferLeadership { to });
+            self.replica.step(ReplicaEvent::TransferLeadership { to });
         }
     }
 

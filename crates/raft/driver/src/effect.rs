@@ -1,18 +1,18 @@
 //! The effects that a replica asks for.
 
-use blockraft_core::ready::{ActiveMembership, ChangeResponse, ReadRefusal};
-use blockraft_core::{Alarm as CoreAlarm, ProposalTicket, ReadTicket};
-use blockraft_log::{Anchor, Batch, ReadError};
-use blockraft_types::{Entry, LogIndex, LostTail, Message, NodeId, Position};
+use blockraft_core::ready::{ActiveMembership, MembershipChangeResponse, ReadRefusal};
+use blockraft_core::{ConsensusAlarm as CoreAlarm, ProposalTicket, ReadTicket};
+use blockraft_log::{Anchor, LogWriteBatch, ReadError};
+use blockraft_types::{Entry, LogIndex, LostLogTail, Message, NodeId, Position};
 use bytes::Bytes;
 
 use crate::contradiction::LogContradiction;
-use crate::proposal::NotProposed;
+use crate::proposal::ProposalRejection;
 use crate::status::RoleStatus;
 
 /// An action that a [`Replica`](crate::Replica) asks for.
 ///
-/// Perform effects in order. Results come back as later [`Event`](crate::Event)s.
+/// Perform effects in order. Results come back as later [`ReplicaEvent`](crate::ReplicaEvent)s.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Send the message, now or never. `bodies` belong to an append's entries, one for each head.
@@ -24,10 +24,10 @@ pub enum Effect {
         /// The bodies of the entries.
         bodies: Vec<Bytes>,
     },
-    /// Make the batch durable, after all earlier batches; respond with [`Persisted`](crate::Event::Persisted).
-    Persist(Batch),
+    /// Make the batch durable, after all earlier batches; respond with [`Persisted`](crate::ReplicaEvent::Persisted).
+    Persist(LogWriteBatch),
     /// Let the state machine install the snapshot at `anchor`, after applying all earlier entries; respond with
-    /// [`Installed`](crate::Event::Installed).
+    /// [`Installed`](crate::ReplicaEvent::Installed).
     Install {
         /// The last entry covered by the snapshot.
         anchor: Anchor,
@@ -39,10 +39,10 @@ pub enum Effect {
         anchor: Anchor,
     },
     /// Read entries back, for a follower that is far behind or to check the local log; respond with
-    /// [`EntriesRead`](crate::Event::EntriesRead).
+    /// [`EntriesRead`](crate::ReplicaEvent::EntriesRead).
     ReadEntries {
         /// The id of the read request.
-        request: RangeRead,
+        request: LogReadId,
         /// The first entry.
         first: LogIndex,
         /// The last entry.
@@ -50,7 +50,7 @@ pub enum Effect {
         /// As in [`LogReader::entries`](blockraft_log::LogReader::entries).
         bytes_max: u64,
     },
-    /// Apply the entries after all earlier ones; respond with [`Applied`](crate::Event::Applied), where a single event
+    /// Apply the entries after all earlier ones; respond with [`Applied`](crate::ReplicaEvent::Applied), where a single event
     /// may cover several ranges.
     Apply(ApplyRange),
     /// The proposal is in the log; the outcome is undecided until an entry is applied at the same index.
@@ -65,7 +65,7 @@ pub enum Effect {
         /// The proposal.
         ticket: ProposalTicket,
         /// Why the proposal was refused.
-        reason: NotProposed,
+        reason: ProposalRejection,
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
@@ -86,23 +86,23 @@ pub enum Effect {
     /// Role, term or leader changed.
     RoleChanged(RoleStatus),
     /// The outcome of a requested membership change.
-    ChangeResponse(ChangeResponse),
+    ChangeResponse(MembershipChangeResponse),
     /// A new configuration is active, or the active one was committed: connect to the members.
     MembershipChanged(ActiveMembership),
-    /// Flush the state machine; respond with [`Flushed`](crate::Event::Flushed).
+    /// Flush the state machine; respond with [`Flushed`](crate::ReplicaEvent::Flushed).
     Flush,
-    /// Compact the log and sync it; respond with [`Compacted`](crate::Event::Compacted) or
-    /// [`CompactionRefused`](crate::Event::CompactionRefused).
+    /// Compact the log and sync it; respond with [`Compacted`](crate::ReplicaEvent::Compacted) or
+    /// [`CompactionRefused`](crate::ReplicaEvent::CompactionRefused).
     Compact {
         /// The last entry to drop.
         through: LogIndex,
     },
     /// The log has regained the entries that were lost at its end.
-    Recovered(LostTail),
+    Recovered(LostLogTail),
     /// The local log contradicts another member's log: stop, and report the contradiction.
     Contradicted(LogContradiction),
     /// Report this alarm to the operator.
-    Alarm(Alarm),
+    Alarm(DriverAlarm),
 }
 
 /// Committed entries that are durable here.
@@ -118,7 +118,7 @@ pub struct ApplyRange {
 
 /// The id of a request to read log entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RangeRead(pub u64);
+pub struct LogReadId(pub u64);
 
 /// The result of a read of log entries.
 pub type RangeResult = Result<Vec<Entry>, ReadError>;
@@ -126,7 +126,7 @@ pub type RangeResult = Result<Vec<Entry>, ReadError>;
 /// A condition that should never occur.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Alarm {
+pub enum DriverAlarm {
     /// An alarm of the core.
     Core(CoreAlarm),
     /// A member sent an append with a body that doesn't match its head. The append was dropped.

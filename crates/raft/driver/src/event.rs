@@ -1,15 +1,15 @@
 //! The events that a replica handles.
 
-use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket};
+use blockraft_core::{MembershipChangeTicket, ProposalTicket, ReadTicket};
 use blockraft_log::Anchor;
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, PersistReceipt, Term};
 use bytes::Bytes;
 
-use crate::effect::{RangeRead, RangeResult};
+use crate::effect::{LogReadId, RangeResult};
 
 /// An event for a [`Replica`](crate::Replica), where `E` is the gate's own type of event.
 #[derive(Debug)]
-pub enum Event<E> {
+pub enum ReplicaEvent<E> {
     /// A tick has passed.
     Tick,
     /// A message arrived from the member `from`, as proved by the transport.
@@ -39,7 +39,7 @@ pub enum Event<E> {
     /// A membership change. The response is [`ChangeResponse`](crate::Effect::ChangeResponse), once.
     ChangeMembership {
         /// The caller's id for the change, never used before.
-        ticket: ChangeTicket,
+        ticket: MembershipChangeTicket,
         /// The requested change.
         change: MembershipChange,
     },
@@ -59,7 +59,7 @@ pub enum Event<E> {
     /// Requested entries were read, or couldn't be.
     EntriesRead {
         /// The id of the read request.
-        request: RangeRead,
+        request: LogReadId,
         /// The result of the read.
         result: RangeResult,
     },

@@ -44,10 +44,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_log::{Batch, LogState, LogStore, PersistError};
+use blockraft_log::{LogState, LogStore, LogWriteBatch, PersistError};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, LostTail,
-    Membership, NodeId, PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, LostLogTail,
+    Membership, NodeId, PersistBatchNumber, PersistTicket, Position, Term,
 };
 use bytes::Bytes;
 use thiserror::Error;
@@ -66,7 +66,7 @@ pub struct SurvivorState {
     /// The last entry known to be committed. Later entries may be committed as well: no record says how many.
     pub committed: LogIndex,
     /// The lost tail of the log, if the log has detected a loss.
-    pub lost_tail: Option<LostTail>,
+    pub lost_tail: Option<LostLogTail>,
     /// The state machine's position, if the log lacks that entry.
     beyond_log: Option<Position>,
     /// The chain digest at `last`.
@@ -79,16 +79,16 @@ pub struct SurvivorState {
 
 /// The result of planning a forced recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RecoveryPlan {
+pub enum ForcedRecoveryPlan {
     /// The survivor is already the only voter, and the members named as lost are removed.
     AlreadySo,
     /// The batch has to be appended.
-    Append(Box<RecoveryBatch>),
+    Append(Box<ForcedRecoveryBatch>),
 }
 
 /// The batch that lets a survivor continue alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RecoveryBatch {
+pub struct ForcedRecoveryBatch {
     /// The survivor's term and vote from then on.
     pub hard_state: HardState,
     /// The configuration entry in which the survivor is the only member.
@@ -100,7 +100,7 @@ pub struct RecoveryBatch {
 /// Why a member can't continue alone.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum RecoveryRefusal {
+pub enum ForcedRecoveryRefusal {
     /// The active configuration doesn't name this member, so the group can't continue from its log.
     #[error("node {node} is not a member of the group, according to its own log")]
     NotAMember {
@@ -223,29 +223,29 @@ impl SurvivorState {
     ///
     /// # Errors
     ///
-    /// See [`RecoveryRefusal`].
-    pub fn plan(&self, lost: &BTreeSet<NodeId>) -> Result<RecoveryPlan, RecoveryRefusal> {
+    /// See [`ForcedRecoveryRefusal`].
+    pub fn plan(&self, lost: &BTreeSet<NodeId>) -> Result<ForcedRecoveryPlan, ForcedRecoveryRefusal> {
         let active_membership = self.membership();
         match active_membership.incarnation(self.node) {
-            None => return Err(RecoveryRefusal::NotAMember { node: self.node }),
+            None => return Err(ForcedRecoveryRefusal::NotAMember { node: self.node }),
             Some(known) if known != self.incarnation => {
-                return Err(RecoveryRefusal::OtherIncarnation { node: self.node });
+                return Err(ForcedRecoveryRefusal::OtherIncarnation { node: self.node });
             }
             Some(_) => {}
         }
         let removed_before = !lost.is_empty() && lost.iter().all(|node| active_membership.is_removed(*node));
         if removed_before && self.lost_tail.is_none() && self.is_alone() {
-            return Ok(RecoveryPlan::AlreadySo);
+            return Ok(ForcedRecoveryPlan::AlreadySo);
         }
         self.check_lost(lost)?;
         self.check_need(lost)?;
         let seen = self.hard_state.term.max(self.last.term).max(self.lost_tail.map_or(Term(0), |tail| tail.term));
-        let term = seen.0.checked_add(TERMS_AHEAD).ok_or(RecoveryRefusal::NoTermLeft { term: seen })?;
+        let term = seen.0.checked_add(TERMS_AHEAD).ok_or(ForcedRecoveryRefusal::NoTermLeft { term: seen })?;
         let position = Position { term: Term(term), index: self.last.index.next() };
         let (membership, removed) = self.alone(lost);
         let kind = EntryKind::Membership(Box::new(membership));
-        let head = EntryHead::chained(self.chain, position, kind, 0, BodyDigest::of(&[]));
-        Ok(RecoveryPlan::Append(Box::new(RecoveryBatch {
+        let head = EntryMetadata::chained(self.chain, position, kind, 0, BodyDigest::of(&[]));
+        Ok(ForcedRecoveryPlan::Append(Box::new(ForcedRecoveryBatch {
             hard_state: HardState { term: position.term, voted_for: Some(self.node) },
             entry: Entry { head, body: Bytes::new() },
             removed,
@@ -256,18 +256,18 @@ impl SurvivorState {
         self.membership().members().map(|(node, _)| node).eq([self.node])
     }
 
-    fn check_lost(&self, lost: &BTreeSet<NodeId>) -> Result<(), RecoveryRefusal> {
+    fn check_lost(&self, lost: &BTreeSet<NodeId>) -> Result<(), ForcedRecoveryRefusal> {
         let next = self.memberships().map(Membership::next_id).max().unwrap_or(NodeId(1));
         for &node in lost {
             if node == self.node && !self.is_alone() {
-                return Err(RecoveryRefusal::SurvivorLost { node });
+                return Err(ForcedRecoveryRefusal::SurvivorLost { node });
             }
             let is_known = self.memberships().any(|membership| membership.incarnation(node).is_some());
             if node < next && !is_known {
-                return Err(RecoveryRefusal::UnknownLost { node });
+                return Err(ForcedRecoveryRefusal::UnknownLost { node });
             }
             if next.0.saturating_add(IDS_AHEAD_MAX) <= node.0 {
-                return Err(RecoveryRefusal::ImplausibleLost { node, known: NodeId(next.0 - 1) });
+                return Err(ForcedRecoveryRefusal::ImplausibleLost { node, known: NodeId(next.0 - 1) });
             }
         }
         Ok(())
@@ -275,7 +275,7 @@ impl SurvivorState {
 
     /// Checks that the remaining voters can't elect a leader. A survivor whose log lost its tail doesn't vote, so it
     /// doesn't count, and no remaining voter may be able to hold the lost entries.
-    fn check_need(&self, lost: &BTreeSet<NodeId>) -> Result<(), RecoveryRefusal> {
+    fn check_need(&self, lost: &BTreeSet<NodeId>) -> Result<(), ForcedRecoveryRefusal> {
         let bereft = self.lost_tail.map(|_| self.node);
         let is_left = |node: &NodeId| !lost.contains(node) && Some(*node) != bereft;
         let agrees = |half: &BTreeMap<NodeId, Incarnation>| {
@@ -284,11 +284,11 @@ impl SurvivorState {
         let active_membership = self.membership();
         if agrees(&active_membership.voters) && agrees(&active_membership.outgoing) {
             let voters = active_membership.voters.keys().chain(active_membership.outgoing.keys());
-            return Err(RecoveryRefusal::QuorumLeft { voters: voters.copied().filter(is_left).collect() });
+            return Err(ForcedRecoveryRefusal::QuorumLeft { voters: voters.copied().filter(is_left).collect() });
         }
         let others = active_membership.voters.keys().chain(active_membership.outgoing.keys()).copied().filter(is_left);
         match bereft.map(|node| (node, others.collect::<BTreeSet<_>>())) {
-            Some((node, voters)) if !voters.is_empty() => Err(RecoveryRefusal::HeldByOthers { node, voters }),
+            Some((node, voters)) if !voters.is_empty() => Err(ForcedRecoveryRefusal::HeldByOthers { node, voters }),
             Some(_) | None => Ok(()),
         }
     }
@@ -328,10 +328,10 @@ impl SurvivorState {
 /// # Errors
 ///
 /// See [`PersistError`].
-pub fn append(store: &mut dyn LogStore, group: GroupId, succession: RecoveryBatch) -> Result<(), PersistError> {
-    let RecoveryBatch { hard_state, entry, .. } = succession;
-    let ticket = PersistTicket::new(group, PersistNumber(1));
-    let batch = Batch { hard_state: Some(hard_state), entries: vec![entry], ..Batch::new(ticket) };
+pub fn append(store: &mut dyn LogStore, group: GroupId, succession: ForcedRecoveryBatch) -> Result<(), PersistError> {
+    let ForcedRecoveryBatch { hard_state, entry, .. } = succession;
+    let ticket = PersistTicket::new(group, PersistBatchNumber(1));
+    let batch = LogWriteBatch { hard_state: Some(hard_state), entries: vec![entry], ..LogWriteBatch::new(ticket) };
     store.persist(vec![batch]).map(drop)
 }
 

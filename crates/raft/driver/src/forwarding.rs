@@ -3,11 +3,11 @@
 //! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
 //! therefore never proposed after its sender has given up.
 
-use blockraft_types::frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, ProposalRejection};
 use blockraft_types::{NodeId, Role, Term};
 
 use crate::gate::GateRefusal;
-use crate::proposal::{NotProposed as DriverNotProposed, ProposeError};
+use crate::proposal::{ProposalRejection as DriverNotProposed, ProposeError};
 use crate::status::RoleStatus;
 
 /// The destination of a batch.
@@ -49,21 +49,23 @@ pub fn forward_result_of(error: ProposeError) -> ForwardResult {
             ForwardResult::NotProposed { reason: wire_reason(reason), leader }
         }
         ProposeError::Unknown { .. } => ForwardResult::Unknown,
-        ProposeError::Stopped => ForwardResult::NotProposed { reason: NotProposed::Stopping, leader: None },
+        ProposeError::Stopped => ForwardResult::NotProposed { reason: ProposalRejection::Stopping, leader: None },
     }
 }
 
 /// Converts the driver's reason to the reason in messages between nodes.
-const fn wire_reason(reason: DriverNotProposed) -> NotProposed {
+const fn wire_reason(reason: DriverNotProposed) -> ProposalRejection {
     match reason {
-        DriverNotProposed::OtherTerm { term } => NotProposed::OtherTerm { term },
-        DriverNotProposed::Transferring { .. } => NotProposed::Transferring,
-        DriverNotProposed::TooLarge { .. } | DriverNotProposed::Gate(GateRefusal::Never(_)) => NotProposed::Invalid,
-        DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => NotProposed::Overloaded,
-        DriverNotProposed::Gate(GateRefusal::NoSpace) => NotProposed::DiskFull,
-        DriverNotProposed::ShuttingDown => NotProposed::Stopping,
+        DriverNotProposed::OtherTerm { term } => ProposalRejection::OtherTerm { term },
+        DriverNotProposed::Transferring { .. } => ProposalRejection::Transferring,
+        DriverNotProposed::TooLarge { .. } | DriverNotProposed::Gate(GateRefusal::Never(_)) => {
+            ProposalRejection::Invalid
+        }
+        DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => ProposalRejection::Overloaded,
+        DriverNotProposed::Gate(GateRefusal::NoSpace) => ProposalRejection::DiskFull,
+        DriverNotProposed::ShuttingDown => ProposalRejection::Stopping,
         // An overwritten entry will never commit: its commands may be proposed again, by the current leader.
-        _ => NotProposed::NotLeader,
+        _ => ProposalRejection::NotLeader,
     }
 }
 

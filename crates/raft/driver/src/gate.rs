@@ -10,7 +10,7 @@ use blockraft_core::{ProposalTicket, Snapshot, SnapshotOffer};
 use blockraft_types::{Entry, LogIndex, Membership, NodeId, Position, Term};
 use bytes::Bytes;
 
-use crate::condition::LagLimit;
+use crate::condition::LeaderLagLimit;
 use thiserror::Error;
 
 /// Decides which entries may enter the log of this member now.
@@ -31,20 +31,20 @@ pub trait AppendGate: Send + 'static {
     /// Returns how many of `entries`, counted from the front, may enter now.
     ///
     /// The entries are contiguous, from the present leader, with bodies that match their heads. The gate takes a lease
-    /// for each admitted entry. The driver asks again for the rest when [`GateChanges::held`] says so, never with other
+    /// for each admitted entry. The driver asks again for the rest when [`AppendGateUpdates::held`] says so, never with other
     /// entries in front.
     fn admit(&mut self, entries: &[Entry]) -> usize;
 
     /// Whether a proposal of this member may enter the log.
     ///
-    /// The gate takes a lease with [`Admission::Enter`], or, for a waiting proposal, when it releases the proposal.
-    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission;
+    /// The gate takes a lease with [`ProposalAdmissionDecision::Enter`], or, for a waiting proposal, when it releases the proposal.
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> ProposalAdmissionDecision;
 
     /// Handles an [`Event`](Self::Event).
-    fn handle(&mut self, event: Self::Event) -> GateChanges;
+    fn handle(&mut self, event: Self::Event) -> AppendGateUpdates;
 
     /// Handles a tick.
-    fn tick(&mut self) -> GateChanges;
+    fn tick(&mut self) -> AppendGateUpdates;
 
     /// Observes an event about the log, snapshots, leadership or peers.
     fn observe(&mut self, event: LogEvent<'_>);
@@ -76,7 +76,7 @@ pub trait AppendGate: Send + 'static {
     /// The most bytes of bodies in the log, asked at every tick. An entry counts as at least 128 bytes on average.
     ///
     /// Compaction begins at half of the limit at the latest. From seven eighths on, a leader refuses proposals with
-    /// [`Full`](crate::NotProposed::Full). A follower holds back appends once its committed entries reach the limit.
+    /// [`Full`](crate::ProposalRejection::Full). A follower holds back appends once its committed entries reach the limit.
     /// So with a limit, neither [`compaction_floor`](Self::compaction_floor) nor the state machine may keep entries for ever.
     ///
     /// By default these rules limit only the unapplied entries: to twice the policy's
@@ -107,8 +107,8 @@ pub trait AppendGate: Send + 'static {
 
     /// How long this member may lead while its state machine is behind a voter's. Asked at every tick.
     #[doc(hidden)]
-    fn lag_limit(&self) -> LagLimit {
-        LagLimit::Standard
+    fn lag_limit(&self) -> LeaderLagLimit {
+        LeaderLagLimit::Standard
     }
 
     /// Whether the gate responds to [`LogEvent::SnapshotWanted`]. Read once, at the start.
@@ -145,10 +145,10 @@ pub enum SnapshotSupport {
 
 /// Whether a proposal may enter the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
+pub enum ProposalAdmissionDecision {
     /// The proposal enters now.
     Enter,
-    /// The proposal waits until the gate releases or refuses it with [`GateChanges`].
+    /// The proposal waits until the gate releases or refuses it with [`AppendGateUpdates`].
     Wait,
     /// The proposal is refused.
     Refuse(GateRefusal),
@@ -171,9 +171,9 @@ pub enum GateRefusal {
 /// Changes that the gate reports to the driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use = "released entries stay blocked until the driver gets these changes"]
-pub struct GateChanges {
+pub struct AppendGateUpdates {
     /// Whether held entries may be admitted now.
-    pub held: HeldChange,
+    pub held: HeldAppendRecheck,
     /// Waiting proposals that may enter now.
     pub released: Vec<ProposalTicket>,
     /// Waiting proposals that are refused now.
@@ -185,7 +185,7 @@ pub struct GateChanges {
 
 /// Whether the driver should ask the gate again about held appends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum HeldChange {
+pub enum HeldAppendRecheck {
     /// The gate's decision would be the same.
     #[default]
     Unchanged,
@@ -238,7 +238,7 @@ pub enum LogEvent<'a> {
     /// An entry can't be read. The log can drop it only once a flush of the state machine has passed it, so don't put that off.
     Unreadable(LogIndex),
     /// The leader can't send the entries that the local log lacks. Get a snapshot, from any member, and report the
-    /// snapshot with [`GateChanges::snapshot`]. Repeated with every heartbeat until the log covers the offer.
+    /// snapshot with [`AppendGateUpdates::snapshot`]. Repeated with every heartbeat until the log covers the offer.
     SnapshotWanted(SnapshotOffer),
     /// A snapshot that the gate provided is no longer needed: the log covers it by now.
     SnapshotUnneeded(Position),
@@ -289,16 +289,16 @@ impl AppendGate for OpenGate {
         entries.len()
     }
 
-    fn admit_proposal(&mut self, _: ProposalTicket, _: &Bytes) -> Admission {
-        Admission::Enter
+    fn admit_proposal(&mut self, _: ProposalTicket, _: &Bytes) -> ProposalAdmissionDecision {
+        ProposalAdmissionDecision::Enter
     }
 
-    fn handle(&mut self, event: Infallible) -> GateChanges {
+    fn handle(&mut self, event: Infallible) -> AppendGateUpdates {
         match event {}
     }
 
-    fn tick(&mut self) -> GateChanges {
-        GateChanges::default()
+    fn tick(&mut self) -> AppendGateUpdates {
+        AppendGateUpdates::default()
     }
 
     fn observe(&mut self, _: LogEvent<'_>) {}

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use blockraft_core::TransitProgress;
-use blockraft_core::ready::{ActiveMembership, ChangeOutcome};
+use blockraft_core::MessageTransitProgress;
+use blockraft_core::ready::{ActiveMembership, MembershipChangeOutcome};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, Message, NodeId, Term};
@@ -20,12 +20,12 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, watch};
 use tracing::{debug, warn};
 
-use crate::change::ChangeError;
-use crate::condition::{LeadershipHints, MemberCondition};
+use crate::change::MembershipChangeError;
+use crate::condition::{LeadershipHints, MemberHealthReport};
 use crate::gate::AppendGate;
 use crate::inbox::{Inbox, InboxItem};
 use crate::outbox::SendOutcome;
-use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::proposal::{CommittedProposal, ProposalRejection, ProposeError, Unknown};
 use crate::proposals::{PendingProposals, ProposalResponder};
 use crate::read::{FollowerReadState, ReadError};
 use crate::state_machine::StateMachine;
@@ -37,12 +37,12 @@ use crate::stop::{StopReason, Stopped};
 /// When the last handle and all futures of handles are dropped, the driver shuts down as with
 /// [`shutdown`](Self::shutdown).
 pub struct DriverHandle<SM: StateMachine, G: AppendGate> {
-    shared: Arc<DriverShared<SM::Output, G::Event>>,
+    shared: Arc<SharedDriverState<SM::Output, G::Event>>,
     shutdown_on_drop: Arc<ShutdownOnDrop<SM::Output, G::Event>>,
 }
 
 impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
-    pub(crate) fn new(shared: Arc<DriverShared<SM::Output, G::Event>>) -> Self {
+    pub(crate) fn new(shared: Arc<SharedDriverState<SM::Output, G::Event>>) -> Self {
         let shutdown_on_drop = Arc::new(ShutdownOnDrop { shared: Arc::clone(&shared) });
         Self { shared, shutdown_on_drop }
     }
@@ -85,7 +85,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// # Errors
     ///
-    /// [`NotProposed::OtherTerm`] in any other term; otherwise as `propose`.
+    /// [`ProposalRejection::OtherTerm`] in any other term; otherwise as `propose`.
     pub fn propose_in(
         &self,
         term: Term,
@@ -120,7 +120,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// # Errors
     ///
-    /// [`NotProposed::Full`] when the queue is full; otherwise, and later, as `propose`.
+    /// [`ProposalRejection::Full`] when the queue is full; otherwise, and later, as `propose`.
     pub fn try_propose(
         &self,
         body: Bytes,
@@ -146,16 +146,20 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// # Errors
     ///
-    /// See [`ChangeError`].
+    /// See [`MembershipChangeError`].
     pub fn change_membership(
         &self,
         change: MembershipChange,
-    ) -> impl Future<Output = Result<ChangeOutcome, ChangeError>> + Send + use<SM, G> {
+    ) -> impl Future<Output = Result<MembershipChangeOutcome, MembershipChangeError>> + Send + use<SM, G> {
         let handle = self.clone();
         async move {
             let (responder, response) = oneshot::channel();
-            handle.shared.inbox.push(InboxItem::Change { change, responder }).map_err(|_| ChangeError::Stopped)?;
-            response.await.unwrap_or(Err(ChangeError::Stopped))
+            handle
+                .shared
+                .inbox
+                .push(InboxItem::Change { change, responder })
+                .map_err(|_| MembershipChangeError::Stopped)?;
+            response.await.unwrap_or(Err(MembershipChangeError::Stopped))
         }
     }
 
@@ -167,14 +171,18 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// # Errors
     ///
-    /// See [`ChangeError`].
-    pub async fn set_voters(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Result<ChangeOutcome, ChangeError> {
+    /// See [`MembershipChangeError`].
+    pub async fn set_voters(
+        &self,
+        voters: BTreeSet<NodeId>,
+        based_on: LogIndex,
+    ) -> Result<MembershipChangeOutcome, MembershipChangeError> {
         let (responder, response) = oneshot::channel();
         self.shared
             .inbox
             .push(InboxItem::SetVoters { voters, based_on, responder })
-            .map_err(|_| ChangeError::Stopped)?;
-        response.await.unwrap_or(Err(ChangeError::Stopped))
+            .map_err(|_| MembershipChangeError::Stopped)?;
+        response.await.unwrap_or(Err(MembershipChangeError::Stopped))
     }
 
     /// Watches this member's active configuration.
@@ -310,7 +318,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// Reports that a large message of `term`, to or from `peer`, is progressing, which postpones election timeouts.
     ///
     /// Never waits: the report is dropped when too many messages are queued.
-    pub fn in_transit(&self, peer: Peer, term: Term, transit: TransitProgress) {
+    pub fn in_transit(&self, peer: Peer, term: Term, transit: MessageTransitProgress) {
         if self.shared.admits(peer) {
             self.shared.inbox.push_from_peer(InboxItem::InTransit { peer: peer.node, term, transit }, 0);
         }
@@ -320,7 +328,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// Send it to the leader twice a second and after each change, for [`take_condition`](Self::take_condition).
     #[must_use]
-    pub fn condition(&self) -> watch::Receiver<MemberCondition> {
+    pub fn condition(&self) -> watch::Receiver<MemberHealthReport> {
         self.shared.condition.subscribe()
     }
 
@@ -328,7 +336,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// A leader whose state machine stays three seconds behind a voter's hands over to that voter. It avoids successors
     /// that lag or are obstructed, and refuses proposals while its quorum depends on a full log.
-    pub fn take_condition(&self, peer: Peer, condition: MemberCondition) {
+    pub fn take_condition(&self, peer: Peer, condition: MemberHealthReport) {
         if self.shared.admits(peer) {
             self.shared.inbox.push_from_peer(InboxItem::Condition { from: peer.node, condition }, 0);
         }
@@ -441,7 +449,7 @@ impl<SM: StateMachine, G: AppendGate> fmt::Debug for DriverHandle<SM, G> {
 }
 
 /// The state shared by the handles, the loop and the apply thread.
-pub(crate) struct DriverShared<O, E> {
+pub(crate) struct SharedDriverState<O, E> {
     pub(crate) node: NodeId,
     pub(crate) group: GroupId,
     pub(crate) inbox: Arc<Inbox<O, E>>,
@@ -452,7 +460,7 @@ pub(crate) struct DriverShared<O, E> {
     pub(crate) status: watch::Sender<DriverStatus>,
     pub(crate) role: watch::Sender<RoleStatus>,
     pub(crate) membership: watch::Sender<ActiveMembership>,
-    pub(crate) condition: watch::Sender<MemberCondition>,
+    pub(crate) condition: watch::Sender<MemberHealthReport>,
     pub(crate) unfit: Mutex<Vec<NodeId>>,
     pub(crate) choice: Mutex<LeadershipHints>,
     pub(crate) applied: watch::Sender<ApplyProgress>,
@@ -462,7 +470,7 @@ pub(crate) struct DriverShared<O, E> {
 }
 
 // Each change leaves the state consistent, so it may be used after a panic.
-impl<O, E> RefUnwindSafe for DriverShared<O, E> {}
+impl<O, E> RefUnwindSafe for SharedDriverState<O, E> {}
 
 /// Limits the number and size of proposals that aren't applied yet.
 #[derive(Debug)]
@@ -490,7 +498,7 @@ impl ApplyProgress {
     }
 }
 
-impl<O, E> DriverShared<O, E> {
+impl<O, E> SharedDriverState<O, E> {
     /// A node outside the configuration is admitted: it may lead in a newer one, and its vote isn't counted.
     fn admits(&self, peer: Peer) -> bool {
         let named = self.membership.borrow().membership.incarnation(peer.node);
@@ -519,7 +527,7 @@ impl<O, E> DriverShared<O, E> {
         let bytes = body.len() as u64;
         let bytes_max = u64::from(self.capacity.bytes_max);
         if bytes > bytes_max {
-            return Err(self.not_proposed(NotProposed::TooLarge { bytes, bytes_max }));
+            return Err(self.not_proposed(ProposalRejection::TooLarge { bytes, bytes_max }));
         }
         Ok(())
     }
@@ -533,7 +541,7 @@ impl<O, E> DriverShared<O, E> {
 
     fn try_reserve(&self, bytes: usize) -> Result<[OwnedSemaphorePermit; 2], ProposeError> {
         let full = |error| match error {
-            TryAcquireError::NoPermits => self.not_proposed(NotProposed::Full),
+            TryAcquireError::NoPermits => self.not_proposed(ProposalRejection::Full),
             TryAcquireError::Closed => ProposeError::Stopped,
         };
         let proposal = Arc::clone(&self.capacity.proposals).try_acquire_owned().map_err(full)?;
@@ -554,7 +562,7 @@ impl<O, E> DriverShared<O, E> {
         Ok(response)
     }
 
-    fn not_proposed(&self, reason: NotProposed) -> ProposeError {
+    fn not_proposed(&self, reason: ProposalRejection) -> ProposeError {
         ProposeError::NotProposed { reason, leader: self.role.borrow().leader }
     }
 }
@@ -568,7 +576,7 @@ async fn outcome<O>(response: ProposalReceiver<O>) -> Result<CommittedProposal<O
 
 /// Shuts the driver down when the last handle is gone.
 struct ShutdownOnDrop<O, E> {
-    shared: Arc<DriverShared<O, E>>,
+    shared: Arc<SharedDriverState<O, E>>,
 }
 
 impl<O, E> Drop for ShutdownOnDrop<O, E> {

@@ -10,7 +10,7 @@ use blockraft_core::Status;
 use blockraft_types::{NodeId, Term};
 
 #[derive(Debug, Default)]
-pub(crate) struct Handover {
+pub(crate) struct LeadershipHandover {
     last: Option<HandoverAttempt>,
 }
 
@@ -21,7 +21,7 @@ struct HandoverAttempt {
     to: NodeId,
 }
 
-impl Handover {
+impl LeadershipHandover {
     /// Whether an attempt is due. A member that was made leader again keeps the role for a while: all voters may be
     /// obstructed, and then a handover is useless.
     pub(crate) fn is_due(&self, tick: u64, term: Term) -> bool {

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use blockraft_types::message::{AppendEntries, StreamEpoch};
-use blockraft_types::{Entry, EntryHead, LogIndex, NodeId, Term};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
+use blockraft_types::{Entry, EntryMetadata, LogIndex, NodeId, Term};
 use bytes::Bytes;
 
 /// The queue of appends that the gate holds back, all from one stream. Invariants: the appends are contiguous and have
@@ -29,7 +29,7 @@ pub(crate) struct HeldAppend {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct AppendStream {
     term: Term,
-    epoch: StreamEpoch,
+    epoch: ReplicationStreamEpoch,
     from: NodeId,
 }
 
@@ -155,7 +155,7 @@ impl HeldAppends {
 
 impl HeldAppend {
     /// Joins the heads of an append with their bodies; fails with the first head whose body doesn't match.
-    pub(crate) fn verified(mut append: AppendEntries, bodies: Vec<Bytes>) -> Result<Self, EntryHead> {
+    pub(crate) fn verified(mut append: AppendEntries, bodies: Vec<Bytes>) -> Result<Self, EntryMetadata> {
         let mut bodies = bodies.into_iter();
         let mut entries = Vec::with_capacity(append.heads.len());
         // Draining keeps the buffer, which is reused for the heads that enter the core.

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 use blockraft_log::LogState;
 use blockraft_transport::Peer;
-use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
+use blockraft_types::message::{AppendVerdict, ElectionPhase, VoteVerdict};
 use blockraft_types::{HardState, Incarnation, LogIndex, Membership, Message, NodeId, Term};
 
 /// The durable progress of a member. A restart below the mark reveals that its disk was rolled back.
@@ -67,12 +67,12 @@ impl HighWaterMark {
         match message {
             Message::RequestVote(request) => match request.ballot {
                 // A pre-vote request and its grant name a future term.
-                Ballot::PreVote => Self::default(),
-                Ballot::Vote => Self { voted_for: Some(sender), ..past },
+                ElectionPhase::PreVote => Self::default(),
+                ElectionPhase::Vote => Self { voted_for: Some(sender), ..past },
             },
             Message::RequestVoteReply(reply) => match (reply.verdict, reply.ballot) {
-                (VoteVerdict::Granted, Ballot::PreVote) => Self::default(),
-                (VoteVerdict::Granted, Ballot::Vote) => Self { voted_for: Some(receiver), ..past },
+                (VoteVerdict::Granted, ElectionPhase::PreVote) => Self::default(),
+                (VoteVerdict::Granted, ElectionPhase::Vote) => Self { voted_for: Some(receiver), ..past },
                 (VoteVerdict::Refused, _) => past,
             },
             Message::AppendEntriesReply(reply) => match reply.verdict {

@@ -11,7 +11,7 @@ use crate::high_water::{HighWaterMark, HighWaterMarks};
 /// Why high-water marks can't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum DecodeMarksError {
+pub enum DecodeHighWaterError {
     /// The bytes were only partly written, or were corrupted later.
     #[error("the high-water marks are incomplete or damaged")]
     Damaged,
@@ -47,9 +47,9 @@ impl HighWaterMarks {
     /// Decodes the output of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// See [`DecodeMarksError`]. A node may start with empty marks instead: the effect is that of a long absence.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeMarksError> {
-        let damaged = DecodeMarksError::Damaged;
+    /// See [`DecodeHighWaterError`]. A node may start with empty marks instead: the effect is that of a long absence.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeHighWaterError> {
+        let damaged = DecodeHighWaterError::Damaged;
         let (bytes, crc) = bytes.split_last_chunk::<4>().ok_or(damaged)?;
         if crc32c::crc32c(bytes) != u32::from_le_bytes(*crc) {
             return Err(damaged);
@@ -58,7 +58,7 @@ impl HighWaterMarks {
         let (version, rest) = rest.split_first_chunk().ok_or(damaged)?;
         match u32::from_le_bytes(*version) {
             VERSION => {}
-            found => return Err(DecodeMarksError::Newer { found }),
+            found => return Err(DecodeHighWaterError::Newer { found }),
         }
         let (count, rest) = rest.split_first_chunk().ok_or(damaged)?;
         let (members, []) = rest.as_chunks::<MEMBER_BYTES>() else { return Err(damaged) };

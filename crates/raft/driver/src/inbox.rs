@@ -5,7 +5,7 @@ use core::task::Waker;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
-use blockraft_core::TransitProgress;
+use blockraft_core::MessageTransitProgress;
 use blockraft_log::Anchor;
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, PersistReceipt, Term};
 use bytes::Bytes;
@@ -13,8 +13,8 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use crate::change::ChangeResponder;
-use crate::condition::MemberCondition;
-use crate::effect::{RangeRead, RangeResult};
+use crate::condition::MemberHealthReport;
+use crate::effect::{LogReadId, RangeResult};
 use crate::proposals::ProposalResponder;
 use crate::read::{FollowerReadState, ReadError};
 use crate::stop::StopReason;
@@ -60,8 +60,8 @@ struct InboxLoad {
 #[derive(Debug)]
 pub(crate) enum InboxItem<O, E> {
     Message { from: NodeId, message: Message, bodies: Vec<Bytes> },
-    InTransit { peer: NodeId, term: Term, transit: TransitProgress },
-    Condition { from: NodeId, condition: MemberCondition },
+    InTransit { peer: NodeId, term: Term, transit: MessageTransitProgress },
+    Condition { from: NodeId, condition: MemberHealthReport },
     Propose { term: Option<Term>, body: Bytes, responder: ProposalResponder<O> },
     Read(Option<FollowerReadState>, oneshot::Sender<Result<LogIndex, ReadError>>),
     Change { change: MembershipChange, responder: ChangeResponder },
@@ -73,7 +73,7 @@ pub(crate) enum InboxItem<O, E> {
     Persisted(PersistReceipt),
     Compacted(Anchor),
     CompactionRefused { index: LogIndex, what: String },
-    EntriesRead { request: RangeRead, result: RangeResult },
+    EntriesRead { request: LogReadId, result: RangeResult },
     Applied(LogIndex),
     Flushed(LogIndex),
     Installed(Anchor),
@@ -264,15 +264,15 @@ impl<O, E> Inbox<O, E> {
 }
 
 /// The receiver of reports from the log's threads, independent of the types of state machine and gate.
-pub(crate) trait LogClient: Send + Sync {
+pub(crate) trait LogReportReceiver: Send + Sync {
     fn persisted(&self, receipt: PersistReceipt);
     fn compacted(&self, anchor: Anchor);
     fn compaction_refused(&self, index: LogIndex, what: String);
-    fn entries_read(&self, request: RangeRead, result: RangeResult);
+    fn entries_read(&self, request: LogReadId, result: RangeResult);
     fn failed(&self, reason: StopReason);
 }
 
-impl<O: Send, E: Send> LogClient for Inbox<O, E> {
+impl<O: Send, E: Send> LogReportReceiver for Inbox<O, E> {
     // A loop that has exited needs no reports: a failed push is no error.
     fn persisted(&self, receipt: PersistReceipt) {
         let _ = self.push(InboxItem::Persisted(receipt));
@@ -286,7 +286,7 @@ impl<O: Send, E: Send> LogClient for Inbox<O, E> {
         let _ = self.push(InboxItem::CompactionRefused { index, what });
     }
 
-    fn entries_read(&self, request: RangeRead, result: RangeResult) {
+    fn entries_read(&self, request: LogReadId, result: RangeResult) {
         let _ = self.push(InboxItem::EntriesRead { request, result });
     }
 

@@ -138,7 +138,7 @@
 //!
 //! A proposal returns [`CommittedProposal`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`] (a
 //! retry may execute the command twice). A proposal that may have been committed is never reported as failed: an
-//! accepted entry is `NotProposed` only after another entry was applied at the same index, or an entry of a later term
+//! accepted entry is `ProposalRejection` only after another entry was applied at the same index, or an entry of a later term
 //! at an earlier index.
 //!
 //! # Limits
@@ -146,12 +146,12 @@
 //! | buffer | limit | when exceeded |
 //! |---|---|---|
 //! | proposals not yet applied | 4,096 and 64 MiB | `propose` waits, `try_propose` is refused |
-//! | one proposal over [`TransportOutbox`] | a little more than 4 MiB | [`NotProposed::TooLarge`] |
+//! | one proposal over [`TransportOutbox`] | a little more than 4 MiB | [`ProposalRejection::TooLarge`] |
 //! | queued peer messages | 8,192 and 32 MiB | dropped, like lost packets |
 //! | appends held back by the gate | 16 MiB | dropped, sent again by the leader |
 //! | bodies of durable entries in memory | 16 MiB and 16,384 | read from the log |
 //! | bodies given to the state machine and not applied | 32 MiB | read from the log when due |
-//! | unapplied entries in the log, or [the whole log](AppendGate::log_bytes_max) | 512 MiB | [`NotProposed::Full`]; a follower holds back appends |
+//! | unapplied entries in the log, or [the whole log](AppendGate::log_bytes_max) | 512 MiB | [`ProposalRejection::Full`]; a follower holds back appends |
 //!
 //! The gate transfers snapshots: the driver hands the leader's offer to the gate, and installs the snapshot that the
 //! gate returns.
@@ -205,29 +205,36 @@ mod stuck_followers;
 mod timed_log;
 mod writes;
 
-pub use blockraft_core::ready::{ActiveMembership, ChangeOutcome, ChangeResponse, MembershipStatus};
-pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, TransitProgress};
+pub use blockraft_core::ready::{
+    ActiveMembership, MembershipChangeOutcome, MembershipChangeResponse, MembershipStatus,
+};
+pub use blockraft_core::{
+    MembershipChangeTicket, MessageTransitProgress, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer,
+};
 
-pub use change::ChangeError;
-pub use condition::MemberCondition;
+pub use change::MembershipChangeError;
+pub use condition::MemberHealthReport;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
 pub use contradiction::{LogCheckResult, LogContradiction};
-pub use driver::future::{ApplyMode, FutureOptions};
+pub use driver::future::{ApplyMode, DriverFutureOptions};
 pub use driver::{Driver, DriverParts, StartError};
-pub use effect::{Alarm, ApplyRange, Effect, RangeRead};
-pub use event::Event;
-pub use forced_recovery::{RecoveryBatch, RecoveryRefusal, SurvivorState};
-pub use gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent, OpenGate, SnapshotSupport};
+pub use effect::{ApplyRange, DriverAlarm, Effect, LogReadId};
+pub use event::ReplicaEvent;
+pub use forced_recovery::{ForcedRecoveryBatch, ForcedRecoveryRefusal, SurvivorState};
+pub use gate::{
+    AppendGate, AppendGateUpdates, GateRefusal, HeldAppendRecheck, LogEvent, OpenGate, ProposalAdmissionDecision,
+    SnapshotSupport,
+};
 pub use handle::DriverHandle;
 pub use log_thread::LogThread;
 pub use outbox::{Outbox, SendOutcome, TransportOutbox};
-pub use proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+pub use proposal::{CommittedProposal, ProposalRejection, ProposeError, Unknown};
 pub use raft_config::{RaftConfig, RaftConfigError};
 pub use raft_stats::RaftStats;
 pub use read::{FollowerReadState, ReadError};
 pub use replica::Replica;
-pub use restore::{PersistedState, ReconcileError, ReconciledState, RestoreFailure, reconcile, restore};
-pub use state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
+pub use restore::{LogStateAlignmentError, PersistedState, ReconciledLogState, RestoreFailure, reconcile, restore};
+pub use state_machine::{ApplyError, BackgroundFlush, FlushError, SnapshotInstallError, StateMachine};
 pub use status::{DriverStatus, RoleStatus};
 pub use stop::{StopReason, Stopped};
 

@@ -10,15 +10,15 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, SendError, Sender};
 use std::thread::{Builder, JoinHandle};
 
-use blockraft_log::{Anchor, Batch, CompactError, LoadError, LogReader, LogState, LogStore};
+use blockraft_log::{Anchor, CompactError, LoadError, LogReader, LogState, LogStore, LogWriteBatch};
 use blockraft_types::{GroupId, LogIndex};
 use parking_lot::{Mutex, MutexGuard};
 use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tracing::{error, trace};
 
-use crate::effect::RangeRead;
-use crate::inbox::LogClient;
+use crate::effect::LogReadId;
+use crate::inbox::LogReportReceiver;
 use crate::stop::StopReason;
 
 /// The log of one node on the threads `log` and `log-read`, shared by the drivers of all groups.
@@ -163,7 +163,7 @@ impl LogThread {
 
     /// From now on `client` gets all reports for its group. If the log has failed already, the first report is the
     /// failure.
-    pub(crate) fn register(&self, group: GroupId, client: Arc<dyn LogClient>) {
+    pub(crate) fn register(&self, group: GroupId, client: Arc<dyn LogReportReceiver>) {
         self.send(LogJob::Register { group, client });
     }
 
@@ -173,7 +173,7 @@ impl LogThread {
     }
 
     /// Queues a batch; the group's client gets the receipt. The core limits the number of batches in flight.
-    pub(crate) fn persist(&self, batch: Batch) {
+    pub(crate) fn persist(&self, batch: LogWriteBatch) {
         self.send(LogJob::Persist(batch));
     }
 
@@ -236,9 +236,9 @@ impl Drop for InlineWriteJob<'_> {
 }
 
 enum LogJob {
-    Register { group: GroupId, client: Arc<dyn LogClient> },
+    Register { group: GroupId, client: Arc<dyn LogReportReceiver> },
     Unregister { group: GroupId },
-    Persist(Batch),
+    Persist(LogWriteBatch),
     Reset { group: GroupId, anchor: Anchor },
     Compact { group: GroupId, through: LogIndex },
 }
@@ -246,16 +246,16 @@ enum LogJob {
 /// A read of entries, for a follower or for a check of the log.
 pub(crate) struct ReadJob {
     pub(crate) group: GroupId,
-    pub(crate) request: RangeRead,
+    pub(crate) request: LogReadId,
     pub(crate) first: LogIndex,
     pub(crate) last: LogIndex,
     pub(crate) bytes_max: u64,
-    pub(crate) client: Arc<dyn LogClient>,
+    pub(crate) client: Arc<dyn LogReportReceiver>,
 }
 
 struct LogWriter {
     store: Box<dyn LogStore>,
-    clients: BTreeMap<GroupId, Arc<dyn LogClient>>,
+    clients: BTreeMap<GroupId, Arc<dyn LogReportReceiver>>,
     /// Set once and never cleared: a failed write is never retried.
     failure: Option<StopReason>,
 }
@@ -289,14 +289,14 @@ impl LogWriter {
         }
     }
 
-    fn register(&mut self, group: GroupId, client: Arc<dyn LogClient>) {
+    fn register(&mut self, group: GroupId, client: Arc<dyn LogReportReceiver>) {
         if let Some(reason) = &self.failure {
             client.failed(reason.clone());
         }
         self.clients.insert(group, client);
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) {
         if batches.is_empty() || self.failure.is_some() {
             return;
         }
@@ -368,7 +368,7 @@ pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJo
 }
 
 /// A client that waits for entries, and is notified if the read panics. Other clients are notified at their next read.
-struct ReadRequester(Arc<dyn LogClient>);
+struct ReadRequester(Arc<dyn LogReportReceiver>);
 
 impl Drop for ReadRequester {
     fn drop(&mut self) {

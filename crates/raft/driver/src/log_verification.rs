@@ -4,20 +4,20 @@ use blockraft_log::{Anchor, ReadError};
 use blockraft_types::{Entry, LogIndex};
 
 use crate::contradiction::{LogCheckResult, LogContradiction};
-use crate::effect::{RangeRead, RangeResult};
+use crate::effect::{LogReadId, RangeResult};
 
 /// The state of a verification of the local log.
 #[derive(Debug, Default)]
 pub(crate) struct LogVerification {
-    verification_state: Option<VerificationState>,
+    verification_state: Option<LogVerificationState>,
     /// A contradiction after which the local log was found intact. It counts only once the leader repeats it: a leader
     /// with faulty memory fails to write its own log meanwhile, and stops.
     suspected: Option<LogContradiction>,
 }
 
 #[derive(Debug)]
-struct VerificationState {
-    request: RangeRead,
+struct LogVerificationState {
+    request: LogReadId,
     contradiction: LogContradiction,
     /// How far the log was hashed again.
     hashed: Anchor,
@@ -25,8 +25,8 @@ struct VerificationState {
 
 /// The next step of a check, or the result.
 #[derive(Debug)]
-pub(crate) enum VerificationStep {
-    Read { request: RangeRead, first: LogIndex, last: LogIndex },
+pub(crate) enum LogVerificationStep {
+    Read { request: LogReadId, first: LogIndex, last: LogIndex },
     Over(LogContradiction),
 }
 
@@ -35,22 +35,22 @@ impl LogVerification {
     /// under way. `contradiction` assumes that the log is intact.
     pub(crate) fn begin(
         &mut self,
-        request: RangeRead,
+        request: LogReadId,
         contradiction: LogContradiction,
         anchor: Anchor,
-    ) -> Option<VerificationStep> {
+    ) -> Option<LogVerificationStep> {
         if self.verification_state.is_some() {
             return None;
         }
         if self.suspected == Some(contradiction) {
-            return Some(VerificationStep::Over(contradiction));
+            return Some(LogVerificationStep::Over(contradiction));
         }
-        self.go_on(VerificationState { request, contradiction, hashed: anchor })
+        self.go_on(LogVerificationState { request, contradiction, hashed: anchor })
     }
 
     /// Handles the result of a read. Returns `None` if the check ends without a result, or if the read was for another
     /// purpose.
-    pub(crate) fn read(&mut self, request: RangeRead, result: &RangeResult) -> Option<VerificationStep> {
+    pub(crate) fn read(&mut self, request: LogReadId, result: &RangeResult) -> Option<LogVerificationStep> {
         let mut verification_state =
             self.verification_state.take_if(|verification_state| verification_state.request == request)?;
         match result {
@@ -78,14 +78,14 @@ impl LogVerification {
         *self = Self::default();
     }
 
-    fn go_on(&mut self, verification_state: VerificationState) -> Option<VerificationStep> {
+    fn go_on(&mut self, verification_state: LogVerificationState) -> Option<LogVerificationStep> {
         let LogContradiction { position, ours, .. } = verification_state.contradiction;
         let request = verification_state.request;
         let first = verification_state.hashed.position.index.next();
         let last = position.index;
         if first <= last {
             self.verification_state = Some(verification_state);
-            return Some(VerificationStep::Read { request, first, last });
+            return Some(LogVerificationStep::Read { request, first, last });
         }
         // Compacted entries can't be hashed again.
         if verification_state.hashed.chain == ours || verification_state.hashed.position != position {
@@ -96,7 +96,7 @@ impl LogVerification {
     }
 }
 
-impl VerificationState {
+impl LogVerificationState {
     /// Hashes `entries` again, the next entries of the log. Returns the first wrong entry.
     fn hash(&mut self, entries: &[Entry]) -> Option<LogIndex> {
         let next = self.hashed.position.index.next();
@@ -114,7 +114,7 @@ impl VerificationState {
         None
     }
 
-    const fn finds(&self, finding: LogCheckResult) -> VerificationStep {
-        VerificationStep::Over(LogContradiction { finding, ..self.contradiction })
+    const fn finds(&self, finding: LogCheckResult) -> LogVerificationStep {
+        LogVerificationStep::Over(LogContradiction { finding, ..self.contradiction })
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
-use blockraft_types::{LogIndex, PersistNumber};
+use blockraft_types::{LogIndex, PersistBatchNumber};
 
 #[derive(Debug, Default)]
 pub(crate) struct InFlightPersists {
-    under_way: VecDeque<PersistNumber>,
+    under_way: VecDeque<PersistBatchNumber>,
     /// The tick since which the disk has worked on the oldest batch.
     oldest_since: u64,
-    stall: StallState,
+    stall: DiskStallState,
     /// The highest index that another voter had stored when the oldest batch became overdue.
     others_had: Option<LogIndex>,
     /// The tick at which another voter had stored more than `others_had`.
@@ -18,7 +18,7 @@ pub(crate) struct InFlightPersists {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum StallState {
+enum DiskStallState {
     #[default]
     Untold,
     Told,
@@ -27,7 +27,7 @@ enum StallState {
 }
 
 impl InFlightPersists {
-    pub(crate) fn issue(&mut self, number: PersistNumber, tick: u64) {
+    pub(crate) fn issue(&mut self, number: PersistBatchNumber, tick: u64) {
         if self.under_way.is_empty() {
             self.rewind(tick);
         }
@@ -36,7 +36,7 @@ impl InFlightPersists {
 
     /// Records that all batches up to `number` are durable. The disk makes progress, so the next batch gets the full
     /// timeout.
-    pub(crate) fn confirm(&mut self, number: PersistNumber, tick: u64) {
+    pub(crate) fn confirm(&mut self, number: PersistBatchNumber, tick: u64) {
         while self.under_way.pop_front_if(|batch| *batch <= number).is_some() {
             self.rewind(tick);
         }
@@ -45,9 +45,9 @@ impl InFlightPersists {
     /// Whether the oldest batch has been under way for `timeout` ticks. True once for each stall.
     pub(crate) fn stalls_now(&mut self, tick: u64, timeout: u64) -> bool {
         let late = !self.under_way.is_empty() && self.oldest_since + timeout <= tick;
-        let news = late && self.stall == StallState::Untold;
+        let news = late && self.stall == DiskStallState::Untold;
         if news {
-            self.stall = StallState::Told;
+            self.stall = DiskStallState::Told;
             self.stalls += 1;
         }
         news
@@ -62,7 +62,8 @@ impl InFlightPersists {
         timeout: u64,
         stored_by_voters: impl FnOnce() -> Option<LogIndex>,
     ) -> bool {
-        if self.under_way.is_empty() || tick < self.oldest_since + timeout / 2 || self.stall == StallState::GivenUp {
+        if self.under_way.is_empty() || tick < self.oldest_since + timeout / 2 || self.stall == DiskStallState::GivenUp
+        {
             return false;
         }
         let is_due = stored_by_voters().is_none_or(|stored| {
@@ -72,15 +73,15 @@ impl InFlightPersists {
             self.overtaken_at.is_some_and(|at| at + timeout <= tick)
                 || self.oldest_since + COMMON_STALL * timeout <= tick
         });
-        if is_due && self.stall == StallState::Told {
-            self.stall = StallState::GivenUp;
+        if is_due && self.stall == DiskStallState::Told {
+            self.stall = DiskStallState::GivenUp;
         }
-        self.stall == StallState::GivenUp
+        self.stall == DiskStallState::GivenUp
     }
 
     /// Whether the oldest batch is overdue, and the stall hasn't been reported to the core yet.
     pub(crate) fn is_stalled(&self) -> bool {
-        self.stall == StallState::Told
+        self.stall == DiskStallState::Told
     }
 
     pub(crate) fn is_long_stall(&self, tick: u64, timeout: u64) -> bool {
@@ -98,7 +99,7 @@ impl InFlightPersists {
 
     const fn rewind(&mut self, tick: u64) {
         self.oldest_since = tick;
-        self.stall = StallState::Untold;
+        self.stall = DiskStallState::Untold;
         self.others_had = None;
         self.overtaken_at = None;
     }

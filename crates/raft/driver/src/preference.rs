@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_core::Status;
 use blockraft_types::NodeId;
 
-use crate::condition::{ConditionReports, LogGap};
+use crate::condition::{LogGap, PeerHealthReports};
 
 #[derive(Debug, Default)]
 pub(crate) struct LeaderPreference {
@@ -51,7 +51,7 @@ impl LeaderPreference {
     }
 
     /// Updates the candidates of the leader with this `status`, at each tick. A transfer fails after `timeout` ticks.
-    pub(crate) fn update(&mut self, now: u64, status: &Status, reports: &ConditionReports, timeout: u32) {
+    pub(crate) fn update(&mut self, now: u64, status: &Status, reports: &PeerHealthReports, timeout: u32) {
         let live = status.successors(timeout);
         self.candidates.retain(|node, _| live.contains(node));
         self.failures.retain(|node, _| status.membership.incarnation(*node).is_some());
@@ -83,7 +83,7 @@ impl LeaderPreference {
         &self,
         now: u64,
         successors: &[NodeId],
-        reports: &ConditionReports,
+        reports: &PeerHealthReports,
         least: i32,
     ) -> Option<(NodeId, u64)> {
         let better = successors.iter().filter(|node| reports.priority(**node) > least);
@@ -100,7 +100,7 @@ impl LeaderPreference {
         &self,
         now: u64,
         status: &Status,
-        reports: &ConditionReports,
+        reports: &PeerHealthReports,
         timeout: u32,
         least: i32,
     ) -> Option<NodeId> {
@@ -119,7 +119,7 @@ impl LeaderPreference {
     }
 
     /// The tick at which the probation of `node` ends, if at most one initial probation period is left.
-    fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &ConditionReports) -> Option<u64> {
+    fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &PeerHealthReports) -> Option<u64> {
         let doublings = self.failures.get(&node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
         Some(self.fit_since(now, node)? + (reports.tolerance << doublings))
             .filter(|end| *end <= now + reports.tolerance)

@@ -22,7 +22,7 @@ pub enum ProposeError {
     #[error("not proposed: {reason}")]
     NotProposed {
         /// Why the proposal didn't enter the log.
-        reason: NotProposed,
+        reason: ProposalRejection,
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
@@ -40,7 +40,7 @@ pub enum ProposeError {
 /// Why a proposal isn't in the log and never will be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum NotProposed {
+pub enum ProposalRejection {
     /// This member is not the leader.
     #[error("this member does not lead")]
     NotLeader,
@@ -79,7 +79,7 @@ pub enum NotProposed {
     ShuttingDown,
 }
 
-impl NotProposed {
+impl ProposalRejection {
     pub(crate) fn by_core(reason: ProposalRefusal) -> Self {
         match reason {
             ProposalRefusal::NotLeader { .. } => Self::NotLeader,

@@ -3,7 +3,7 @@
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::proposal::{CommittedProposal, ProposalRejection, ProposeError, Unknown};
 use crate::sorted_queue_map::SortedQueueMap;
 
 /// Sends the response to a waiting caller, and holds the caller's queue permits. The permits are released with the
@@ -83,7 +83,7 @@ impl<W> PendingProposals<W> {
         let last_term = applied.last().map_or(self.applied_term, |(position, _)| position.term);
         let overwritten = || {
             tracing::trace!("proposal_overwritten");
-            ProposeError::NotProposed { reason: NotProposed::Overwritten, leader }
+            ProposeError::NotProposed { reason: ProposalRejection::Overwritten, leader }
         };
         let mut lose = |lost: Vec<W>| settled.extend(lost.into_iter().map(|waiter| (waiter, Err(overwritten()))));
         let mut kept = Vec::with_capacity(applied.len().min(self.open.len()));

@@ -5,40 +5,40 @@
 use std::collections::BTreeMap;
 use std::collections::vec_deque::Iter;
 
-use blockraft_core::append_range::FillError;
-use blockraft_core::{AppendRange, AppendSent};
+use blockraft_core::append_range::FillAppendError;
+use blockraft_core::{AppendRange, SentAppendReport};
 use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, ReadError};
 use blockraft_types::message::AppendEntries;
-use blockraft_types::{ChainDigest, EntryHead, LogIndex, NodeId};
+use blockraft_types::{ChainDigest, EntryMetadata, LogIndex, NodeId};
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
-use crate::effect::{RangeRead, RangeResult};
+use crate::effect::{LogReadId, RangeResult};
 
 /// Ranges that wait for entries of the log. At most one for each follower: the core requests appends one after the
 /// other.
 #[derive(Debug)]
-pub(crate) struct PendingRanges {
+pub(crate) struct PendingAppendRanges {
     /// The log's compacted end, whose digest is in no entry any more.
     anchor: Anchor,
     /// Each range with the first entry of its read.
-    reading: BTreeMap<RangeRead, (AppendRange, LogIndex)>,
-    newest_read: RangeRead,
+    reading: BTreeMap<LogReadId, (AppendRange, LogIndex)>,
+    newest_read: LogReadId,
 }
 
 /// The next step for a range.
 #[derive(Debug)]
-pub(crate) enum RangeStep {
+pub(crate) enum AppendRangeStep {
     Send(AppendRange, FilledAppend),
     Read {
-        request: RangeRead,
+        request: LogReadId,
         to: NodeId,
         first: LogIndex,
         last: LogIndex,
         bytes_max: u64,
     },
     /// With the first entry that was read for the range.
-    Refuse(AppendRange, LogIndex, FillFailure),
+    Refuse(AppendRange, LogIndex, FillAppendFailure),
 }
 
 /// An append message with exactly the entries that the core requested.
@@ -46,19 +46,19 @@ pub(crate) enum RangeStep {
 pub(crate) struct FilledAppend {
     pub(crate) message: AppendEntries,
     pub(crate) bodies: Vec<Bytes>,
-    pub(crate) sent: AppendSent,
+    pub(crate) sent: SentAppendReport,
 }
 
 /// Why a range can't become a message.
 #[derive(Debug)]
-pub(crate) enum FillFailure {
+pub(crate) enum FillAppendFailure {
     Unreadable(ReadError),
-    Other(FillError),
+    Other(FillAppendError),
 }
 
-impl PendingRanges {
+impl PendingAppendRanges {
     pub(crate) const fn new(anchor: Anchor) -> Self {
-        Self { anchor, reading: BTreeMap::new(), newest_read: RangeRead(0) }
+        Self { anchor, reading: BTreeMap::new(), newest_read: LogReadId(0) }
     }
 
     pub(crate) const fn anchor(&self) -> Anchor {
@@ -66,7 +66,7 @@ impl PendingRanges {
     }
 
     /// Returns a new read request id.
-    pub(crate) const fn next_request(&mut self) -> RangeRead {
+    pub(crate) const fn next_request(&mut self) -> LogReadId {
         self.newest_read.0 += 1;
         self.newest_read
     }
@@ -77,15 +77,15 @@ impl PendingRanges {
 
     /// Decides the next step for `range`. The core requests only entries that were handed out in a batch, so entries
     /// missing from `cache` are durable.
-    pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> RangeStep {
+    pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> AppendRangeStep {
         let first = range.prev.index.next();
         let chain = self.prev_chain(&range, cache);
         let run =
             if range.last < first { Some(Iter::default()) } else { cache.run(first, range.last, range.bytes_max) };
         if let (Some(chain), Some(run)) = (chain, run) {
             return match fill(&range, chain, run.map(|entry| (entry.head.clone(), entry.body.clone()))) {
-                Ok(filled) => RangeStep::Send(range, filled),
-                Err(error) => RangeStep::Refuse(range, first, FillFailure::Other(error)),
+                Ok(filled) => AppendRangeStep::Send(range, filled),
+                Err(error) => AppendRangeStep::Refuse(range, first, FillAppendFailure::Other(error)),
             };
         }
         // The digest at `prev` is in the entry there, so the read includes that entry.
@@ -96,21 +96,21 @@ impl PendingRanges {
         let bytes_max = range.bytes_max.saturating_add(entries.saturating_mul(ENTRY_OVERHEAD_BYTES));
         let to = range.to;
         self.reading.insert(request, (range, first));
-        RangeStep::Read { request, to, first, last, bytes_max }
+        AppendRangeStep::Read { request, to, first, last, bytes_max }
     }
 
     /// Handles the result of a read. Returns `None` for a read that no range waits for any more.
     pub(crate) fn read(
         &mut self,
-        request: RangeRead,
+        request: LogReadId,
         result: RangeResult,
         cache: &BodyCache,
         durable: LogIndex,
-    ) -> Option<RangeStep> {
+    ) -> Option<AppendRangeStep> {
         let (mut range, first) = self.reading.remove(&request)?;
         let mut entries = match result {
             Ok(entries) => entries,
-            Err(error) => return Some(RangeStep::Refuse(range, first, FillFailure::Unreadable(error))),
+            Err(error) => return Some(AppendRangeStep::Refuse(range, first, FillAppendFailure::Unreadable(error))),
         };
         let chain = match self.prev_chain(&range, cache) {
             Some(chain) => {
@@ -120,7 +120,9 @@ impl PendingRanges {
             None if entries.first().is_some_and(|entry| entry.head.position == range.prev) => {
                 entries.remove(0).head.chain
             }
-            None => return Some(RangeStep::Refuse(range, first, FillFailure::Other(FillError::Empty))),
+            None => {
+                return Some(AppendRangeStep::Refuse(range, first, FillAppendFailure::Other(FillAppendError::Empty)));
+            }
         };
         let mut bytes = 0_u64;
         let fitting = entries.iter().take_while(|entry| {
@@ -134,13 +136,13 @@ impl PendingRanges {
             return Some(self.plan(range, cache, durable));
         }
         Some(match fill(&range, chain, entries.into_iter().map(|entry| (entry.head, entry.body))) {
-            Ok(filled) => RangeStep::Send(range, filled),
-            Err(error) => RangeStep::Refuse(range, first, FillFailure::Other(error)),
+            Ok(filled) => AppendRangeStep::Send(range, filled),
+            Err(error) => AppendRangeStep::Refuse(range, first, FillAppendFailure::Other(error)),
         })
     }
 
     /// Forgets a read that won't be performed.
-    pub(crate) fn cancel(&mut self, request: RangeRead) {
+    pub(crate) fn cancel(&mut self, request: LogReadId) {
         self.reading.remove(&request);
     }
 
@@ -163,8 +165,8 @@ impl PendingRanges {
 fn fill(
     range: &AppendRange,
     chain: ChainDigest,
-    entries: impl Iterator<Item = (EntryHead, Bytes)>,
-) -> Result<FilledAppend, FillError> {
+    entries: impl Iterator<Item = (EntryMetadata, Bytes)>,
+) -> Result<FilledAppend, FillAppendError> {
     let (heads, bodies) = entries.unzip();
     let (message, sent) = range.fill(chain, heads)?;
     Ok(FilledAppend { message, bodies, sent })

@@ -18,32 +18,32 @@ use std::vec::Drain;
 
 use blockraft_core::ready::OutgoingMessage;
 use blockraft_core::{
-    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, RestoredState, SealedMessage,
-    TransitProgress,
+    BodySizeAndDigest, Input, MembershipChangeTicket, MessageAwaitingPersist, MessageTransitProgress, ProposalTicket,
+    Raft, Ready, RestoreError, RestoredState,
 };
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
 use bytes::Bytes;
 
-use crate::backlog::Backlog;
+use crate::backlog::ApplyBacklog;
 use crate::body_cache::BodyCache;
-use crate::compaction::Compaction;
-use crate::condition::ConditionReports;
+use crate::compaction::LogCompactionTracker;
+use crate::condition::PeerHealthReports;
 use crate::config::ReplicaOptions;
-use crate::damage::Damage;
-use crate::effect::{Alarm, Effect};
-use crate::event::Event;
-use crate::gate::{AppendGate, GateChanges, HeldChange, LogEvent};
-use crate::handover::Handover;
+use crate::damage::LogDamageTracker;
+use crate::effect::{DriverAlarm, Effect};
+use crate::event::ReplicaEvent;
+use crate::gate::{AppendGate, AppendGateUpdates, HeldAppendRecheck, LogEvent};
+use crate::handover::LeadershipHandover;
 use crate::held_appends::{AppendAction, HeldAppend, HeldAppends};
 use crate::log_verification::LogVerification;
 use crate::persists::InFlightPersists;
 use crate::preference::LeaderPreference;
-use crate::proposal::NotProposed;
-use crate::ranges::PendingRanges;
+use crate::proposal::ProposalRejection;
+use crate::ranges::PendingAppendRanges;
 use crate::read::FollowerReadState;
-use crate::retention::Retention;
+use crate::retention::LogRetentionLimiter;
 use crate::sorted_queue_map::SortedQueueMap;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck_followers::StuckFollowers;
@@ -55,7 +55,7 @@ use crate::writes::LogWrites;
 /// order.
 ///
 /// The caller drops messages of another incarnation than the configuration names, proposes only bodies that it can
-/// send, and stores the newest applied configuration with the state before it reports [`Event::Flushed`].
+/// send, and stores the newest applied configuration with the state before it reports [`ReplicaEvent::Flushed`].
 #[derive(Debug)]
 pub struct Replica<G: AppendGate> {
     raft: Raft,
@@ -64,20 +64,20 @@ pub struct Replica<G: AppendGate> {
     group: GroupId,
     cache: BodyCache,
     held: HeldAppends,
-    ranges: PendingRanges,
-    damage: Damage,
+    ranges: PendingAppendRanges,
+    damage: LogDamageTracker,
     /// The last applied entry at the start, whose digest the core may lack.
     first_applied: Option<Anchor>,
-    compaction: Compaction,
-    retention: Retention,
+    compaction: LogCompactionTracker,
+    retention: LogRetentionLimiter,
     stuck: StuckFollowers,
     verification: LogVerification,
-    handover: Handover,
+    handover: LeadershipHandover,
     preference: LeaderPreference,
     /// The term for which an operator has chosen this member as the leader.
     chosen_term: Option<Term>,
-    reports: ConditionReports,
-    backpressure: Backpressure,
+    reports: PeerHealthReports,
+    backpressure: LogBackpressure,
     /// Proposals that wait for the gate.
     waiting: BTreeMap<ProposalTicket, Proposal>,
     /// Proposals that the core has neither accepted nor refused yet.
@@ -85,13 +85,13 @@ pub struct Replica<G: AppendGate> {
     /// Bodies of accepted proposals; their heads come with a later batch.
     accepted: SortedQueueMap<LogIndex, ProposalBody>,
     /// Replies that wait for a batch to become durable, in the order of the batches.
-    sealed: VecDeque<SealedMessage>,
+    sealed: VecDeque<MessageAwaitingPersist>,
     persists: InFlightPersists,
     writes: LogWrites,
     /// The last entry of the present log that was handed out in a batch, or was in the log at the start.
     handed: LogIndex,
     durable: LogIndex,
-    backlog: Backlog,
+    backlog: ApplyBacklog,
     tick: u64,
     role: RoleStatus,
     /// The first entry held back by the gate, as last reported to the core.
@@ -106,13 +106,13 @@ pub struct Replica<G: AppendGate> {
 struct Proposal {
     /// The only term in which the proposal may enter the log.
     term: Option<Term>,
-    head: BodyHead,
+    head: BodySizeAndDigest,
     body: Bytes,
 }
 
 /// The state of a log at or near its limit.
 #[derive(Debug, Default)]
-struct Backpressure {
+struct LogBackpressure {
     /// The tick since which the log has been nearly full.
     full_since: Option<u64>,
     /// Whether the first held append waits for log space, instead of for the gate.
@@ -141,29 +141,29 @@ impl<G: AppendGate> Replica<G> {
         let last = restored.last.position.index;
         let role = RoleStatus { role: Role::Follower, term: restored.hard_state.term, leader: None };
         let tail_bytes = restored.tail.iter().map(|head| u64::from(head.body_bytes)).sum();
-        let mut compaction = Compaction::new(options.compaction, anchor.position.index);
+        let mut compaction = LogCompactionTracker::new(options.compaction, anchor.position.index);
         compaction.set_limit(gate.log_bytes_max());
         compaction.appended(last, tail_bytes);
         let applied = restored.applied;
         Ok(Self {
             raft: Raft::new(options.core, seed, restored)?,
-            retention: Retention::new(gate.snapshot_support()),
+            retention: LogRetentionLimiter::new(gate.snapshot_support()),
             gate,
             options,
             group,
             cache: BodyCache::new(options.recent_bytes_max, options.recent_entries_max),
             held: HeldAppends::new(options.held_bytes_max),
-            ranges: PendingRanges::new(anchor),
-            damage: Damage::default(),
+            ranges: PendingAppendRanges::new(anchor),
+            damage: LogDamageTracker::default(),
             first_applied: None,
             compaction,
             stuck: StuckFollowers::default(),
             verification: LogVerification::default(),
-            handover: Handover::default(),
+            handover: LeadershipHandover::default(),
             preference: LeaderPreference::default(),
             chosen_term: None,
-            reports: ConditionReports::new(TOLERANCE_TICKS),
-            backpressure: Backpressure::default(),
+            reports: PeerHealthReports::new(TOLERANCE_TICKS),
+            backpressure: LogBackpressure::default(),
             waiting: BTreeMap::new(),
             entering: SortedQueueMap::new(),
             accepted: SortedQueueMap::new(),
@@ -172,7 +172,7 @@ impl<G: AppendGate> Replica<G> {
             writes: LogWrites::default(),
             handed: last,
             durable: last,
-            backlog: Backlog::new(applied, options.apply_bytes_max),
+            backlog: ApplyBacklog::new(applied, options.apply_bytes_max),
             tick: 0,
             role,
             told_waiting: None,
@@ -182,43 +182,45 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// Handles an event.
-    pub fn step(&mut self, event: Event<G::Event>) {
+    pub fn step(&mut self, event: ReplicaEvent<G::Event>) {
         match event {
-            Event::Tick => self.tick(),
-            Event::Received { from, message: Message::AppendEntries(append), bodies } => {
+            ReplicaEvent::Tick => self.tick(),
+            ReplicaEvent::Received { from, message: Message::AppendEntries(append), bodies } => {
                 self.receive_append(from, append, bodies);
             }
-            Event::Received { from, message, bodies: _ } => self.raft.step(Input::Message { from, message }),
-            Event::Undelivered { to } => self.raft.step(Input::Unreachable { peer: to }),
-            Event::Propose { ticket, term, body } => self.propose(ticket, term, body),
-            Event::ChangeMembership { ticket, change } => self.raft.step(Input::ChangeMembership { ticket, change }),
-            Event::Read { ticket } => self.raft.step(Input::Read { ticket }),
-            Event::TransferLeadership { to } => self.raft.step(Input::TransferLeadership { to }),
-            Event::Persisted(receipt) => self.persisted(receipt),
-            Event::EntriesRead { request, result } => self.entries_read(request, result),
-            Event::Applied { index } => self.take_applied(index),
-            Event::Flushed { index } => self.flushed(index),
-            Event::Installed { anchor } => self.installed(anchor),
-            Event::Compacted { anchor } => self.compacted(anchor),
-            Event::CompactionRefused { index, what } => self.compaction_refused(index, what),
-            Event::PeerConnected(peer) => self.gate.observe(LogEvent::PeerConnected(peer)),
-            Event::PeerDisconnected(peer) => {
+            ReplicaEvent::Received { from, message, bodies: _ } => self.raft.step(Input::Message { from, message }),
+            ReplicaEvent::Undelivered { to } => self.raft.step(Input::Unreachable { peer: to }),
+            ReplicaEvent::Propose { ticket, term, body } => self.propose(ticket, term, body),
+            ReplicaEvent::ChangeMembership { ticket, change } => {
+                self.raft.step(Input::ChangeMembership { ticket, change })
+            }
+            ReplicaEvent::Read { ticket } => self.raft.step(Input::Read { ticket }),
+            ReplicaEvent::TransferLeadership { to } => self.raft.step(Input::TransferLeadership { to }),
+            ReplicaEvent::Persisted(receipt) => self.persisted(receipt),
+            ReplicaEvent::EntriesRead { request, result } => self.entries_read(request, result),
+            ReplicaEvent::Applied { index } => self.take_applied(index),
+            ReplicaEvent::Flushed { index } => self.flushed(index),
+            ReplicaEvent::Installed { anchor } => self.installed(anchor),
+            ReplicaEvent::Compacted { anchor } => self.compacted(anchor),
+            ReplicaEvent::CompactionRefused { index, what } => self.compaction_refused(index, what),
+            ReplicaEvent::PeerConnected(peer) => self.gate.observe(LogEvent::PeerConnected(peer)),
+            ReplicaEvent::PeerDisconnected(peer) => {
                 self.gate.observe(LogEvent::PeerDisconnected(peer));
                 self.preference.restart_probation(peer);
                 self.raft.step(Input::Unreachable { peer });
             }
-            Event::Gate(event) => {
+            ReplicaEvent::Gate(event) => {
                 let changes = self.gate.handle(event);
                 self.take_changes(changes);
             }
         }
     }
 
-    pub(crate) fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
+    pub(crate) fn set_voters(&mut self, ticket: MembershipChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
         self.raft.set_voters(ticket, voters, based_on);
     }
 
-    pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: TransitProgress) {
+    pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: MessageTransitProgress) {
         self.raft.in_transit(peer, term, transit);
     }
 
@@ -267,7 +269,7 @@ impl<G: AppendGate> Replica<G> {
 
     /// A read index that needs no round of heartbeats: see [`Raft::read_index_with`].
     ///
-    /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to
+    /// `None` also if the follower hasn't applied the index. The round of [`ReplicaEvent::Read`] then reports the commit to
     /// the follower, which would otherwise wait for the next message with the commit index.
     #[must_use]
     pub fn read_index_with(&self, follower_read: FollowerReadState) -> Option<LogIndex> {
@@ -325,7 +327,7 @@ impl<G: AppendGate> Replica<G> {
         let append = match HeldAppend::verified(append, bodies) {
             Ok(append) => append,
             Err(foreign) => {
-                return self.effects.push(Effect::Alarm(Alarm::ForeignBody { from, position: foreign.position }));
+                return self.effects.push(Effect::Alarm(DriverAlarm::ForeignBody { from, position: foreign.position }));
             }
         };
         if arrival == AppendAction::Queue {
@@ -419,7 +421,7 @@ impl<G: AppendGate> Replica<G> {
         self.handed = self.handed.min(first.previous());
     }
 
-    fn take_changes(&mut self, changes: GateChanges) {
+    fn take_changes(&mut self, changes: AppendGateUpdates) {
         for ticket in changes.released {
             if let Some(proposal) = self.waiting.remove(&ticket) {
                 self.enter_proposal(ticket, proposal);
@@ -427,12 +429,12 @@ impl<G: AppendGate> Replica<G> {
         }
         for (ticket, refusal) in changes.refused {
             if self.waiting.remove(&ticket).is_some() {
-                self.refuse(ticket, NotProposed::Gate(refusal));
+                self.refuse(ticket, ProposalRejection::Gate(refusal));
             }
         }
         match changes.held {
-            HeldChange::Recheck => self.recheck_held(),
-            HeldChange::Unchanged => {}
+            HeldAppendRecheck::Recheck => self.recheck_held(),
+            HeldAppendRecheck::Unchanged => {}
         }
         if let Some(snapshot) = changes.snapshot {
             self.install(snapshot);
@@ -518,7 +520,7 @@ impl<G: AppendGate> Replica<G> {
         for proposal in refused.drain(..) {
             self.entering.remove(proposal.ticket);
             self.gate.observe(LogEvent::ProposalRefused { ticket: proposal.ticket });
-            self.refuse(proposal.ticket, NotProposed::by_core(proposal.reason));
+            self.refuse(proposal.ticket, ProposalRejection::by_core(proposal.reason));
         }
         self.sealed.extend(sealed.drain(..));
         // While the disk hangs, no reply is released, so their number must be limited. Peers request lost replies
@@ -559,7 +561,7 @@ impl<G: AppendGate> Replica<G> {
         self.effects.extend(recovered.take().map(Effect::Recovered));
         for alarm in alarms.drain(..) {
             self.begin_verification(alarm);
-            self.effects.push(Effect::Alarm(Alarm::Core(alarm)));
+            self.effects.push(Effect::Alarm(DriverAlarm::Core(alarm)));
         }
     }
 
@@ -576,7 +578,7 @@ impl<G: AppendGate> Replica<G> {
         }
         for (ticket, _) in core::mem::take(&mut self.waiting) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
-            self.refuse(ticket, NotProposed::NotLeader);
+            self.refuse(ticket, ProposalRejection::NotLeader);
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Restores a member from the state on disk.
 
-use blockraft_core::{LogPoint, RestoreError, RestoredState};
+use blockraft_core::{PositionWithDigest, RestoreError, RestoredState};
 use blockraft_log::{Anchor, LoadError, LogReader, LogState, LogStore, ReadError, ResetError};
-use blockraft_types::{EntryHead, GroupId, HardState, LogIndex, Membership, NodeId, Position};
+use blockraft_types::{EntryMetadata, GroupId, HardState, LogIndex, Membership, NodeId, Position};
 use thiserror::Error;
 
 /// The state from which a member starts.
@@ -82,7 +82,7 @@ pub enum RestoreFailure {
 
 /// The result of [`reconcile`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReconciledState {
+pub enum ReconciledLogState {
     /// The log and the state machine match, or [`restore`] will report why not.
     AsFound,
     /// The log was reset to the state machine's position.
@@ -92,7 +92,7 @@ pub enum ReconciledState {
 /// Why the log couldn't be reconciled with the state machine.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum ReconcileError {
+pub enum LogStateAlignmentError {
     /// The log can't be loaded.
     #[error("the log of group {group} can't be loaded")]
     Load {
@@ -131,27 +131,31 @@ pub enum ReconcileError {
 ///
 /// # Errors
 ///
-/// See [`ReconcileError`].
-pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> Result<ReconciledState, ReconcileError> {
-    let state = store.load(group).map_err(|source| ReconcileError::Load { group, source })?;
-    let Some(state) = state else { return Ok(ReconciledState::AsFound) };
+/// See [`LogStateAlignmentError`].
+pub fn reconcile(
+    store: &mut dyn LogStore,
+    group: GroupId,
+    applied: Anchor,
+) -> Result<ReconciledLogState, LogStateAlignmentError> {
+    let state = store.load(group).map_err(|source| LogStateAlignmentError::Load { group, source })?;
+    let Some(state) = state else { return Ok(ReconciledLogState::AsFound) };
     let index = applied.position.index;
     let anchor = state.anchor.position.index;
     if index <= anchor {
-        return Ok(ReconciledState::AsFound);
+        return Ok(ReconciledLogState::AsFound);
     }
     if index <= state.last.position.index {
         let found = store.reader().entries(group, index, index, u64::MAX);
-        let found = found.map_err(|source| ReconcileError::Read { group, source })?;
+        let found = found.map_err(|source| LogStateAlignmentError::Read { group, source })?;
         if found
             .first()
             .is_some_and(|entry| entry.head.position == applied.position && entry.head.chain == applied.chain)
         {
-            return Ok(ReconciledState::AsFound);
+            return Ok(ReconciledLogState::AsFound);
         }
     }
-    store.reset(group, applied).map_err(|source| ReconcileError::Reset { group, source })?;
-    Ok(ReconciledState::Reset)
+    store.reset(group, applied).map_err(|source| LogStateAlignmentError::Reset { group, source })?;
+    Ok(ReconciledLogState::Reset)
 }
 
 /// Reads the state that a member needs to continue, and checks that the log and the state machine belong together.
@@ -195,8 +199,8 @@ pub fn restore(persisted: PersistedState<'_>) -> Result<RestoredState, RestoreFa
         id: node,
         group,
         hard_state,
-        anchor: LogPoint { position: anchor.position, chain: anchor.chain },
-        last: LogPoint { position: last.position, chain: last.chain },
+        anchor: PositionWithDigest { position: anchor.position, chain: anchor.chain },
+        last: PositionWithDigest { position: last.position, chain: last.chain },
         terms: log.terms,
         applied: position.index,
         membership,
@@ -219,7 +223,7 @@ impl LogSource<'_> {
         Ok(Anchor { position: head.position, chain: head.chain })
     }
 
-    fn heads(&self, first: LogIndex, last: LogIndex) -> Result<Vec<EntryHead>, RestoreFailure> {
+    fn heads(&self, first: LogIndex, last: LogIndex) -> Result<Vec<EntryMetadata>, RestoreFailure> {
         let group = self.group;
         let mut next = first;
         let mut heads = Vec::new();

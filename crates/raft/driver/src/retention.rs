@@ -2,12 +2,12 @@
 
 use blockraft_types::{Entry, EntryKind, LogIndex};
 
-use crate::effect::Alarm;
+use crate::effect::DriverAlarm;
 use crate::gate::SnapshotSupport;
 
 /// Limits compaction for a gate without snapshots, and raises alarms about the consequences.
 #[derive(Debug)]
-pub(crate) struct Retention {
+pub(crate) struct LogRetentionLimiter {
     snapshots: SnapshotSupport,
     /// Whether the log may have the only copy of a configuration.
     watches_memberships: bool,
@@ -18,22 +18,22 @@ pub(crate) struct Retention {
     next_snapshot: u64,
 }
 
-impl Retention {
+impl LogRetentionLimiter {
     pub(crate) const fn new(snapshots: SnapshotSupport) -> Self {
         Self { snapshots, watches_memberships: false, membership: None, next_long_log: 0, next_snapshot: 0 }
     }
 
     /// Watches for configuration entries, since the state machine isn't known to store them. `first` is the first one
     /// in the log.
-    pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<Alarm> {
+    pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<DriverAlarm> {
         // A snapshot includes its configuration, so a program with snapshots stores it.
         self.watches_memberships = self.snapshots != SnapshotSupport::Provided;
         self.membership = first.filter(|_| self.watches_memberships);
-        self.membership.map(|index| Alarm::UnstoredMembership { index })
+        self.membership.map(|index| DriverAlarm::UnstoredMembership { index })
     }
 
     /// Records that the log was truncated at `truncate_from`, and that `entries` were then appended.
-    pub(crate) fn appended(&mut self, truncate_from: Option<LogIndex>, entries: &[Entry]) -> Option<Alarm> {
+    pub(crate) fn appended(&mut self, truncate_from: Option<LogIndex>, entries: &[Entry]) -> Option<DriverAlarm> {
         self.membership.take_if(|index| truncate_from.is_some_and(|from| from <= *index));
         if !self.watches_memberships || self.membership.is_some() {
             return None;
@@ -53,17 +53,22 @@ impl Retention {
 
     /// Returns an alarm, if one is due, for a log that exceeds its limits. The policy would drop the entries through
     /// `excess`.
-    pub(crate) fn exceeded(&mut self, now: u64, excess: LogIndex, held_by_all: LogIndex) -> Option<Alarm> {
+    pub(crate) fn exceeded(&mut self, now: u64, excess: LogIndex, held_by_all: LogIndex) -> Option<DriverAlarm> {
         let floor = self.floor(held_by_all);
         (floor < excess && is_due(&mut self.next_long_log, now)).then(|| {
             let index = floor.next();
-            if floor < held_by_all { Alarm::UnstoredMembership { index } } else { Alarm::LogKeptForMember { index } }
+            if floor < held_by_all {
+                DriverAlarm::UnstoredMembership { index }
+            } else {
+                DriverAlarm::LogKeptForMember { index }
+            }
         })
     }
 
     /// Returns an alarm, if one is due, when the leader offers a snapshot.
-    pub(crate) fn snapshot_wanted(&mut self, now: u64) -> Option<Alarm> {
-        (self.snapshots == SnapshotSupport::Absent && is_due(&mut self.next_snapshot, now)).then_some(Alarm::NoSnapshot)
+    pub(crate) fn snapshot_wanted(&mut self, now: u64) -> Option<DriverAlarm> {
+        (self.snapshots == SnapshotSupport::Absent && is_due(&mut self.next_snapshot, now))
+            .then_some(DriverAlarm::NoSnapshot)
     }
 }
 

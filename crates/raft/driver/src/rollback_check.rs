@@ -18,7 +18,7 @@
 //! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader
 //!   doesn't advance while a member is offline.
 //! - A copy passes the check beside the running node, and falls behind only afterwards: each peer is asked once.
-//!   The peers refuse such a copy instead (`CloneDetector` of `blockraft-peers`).
+//!   The peers refuse such a copy instead (`ClonedMemberDetector` of `blockraft-peers`).
 //! - A machine was rolled back together with its memory, as virtual machines can be: the node doesn't restart, and asks
 //!   nobody.
 

@@ -84,9 +84,9 @@ pub trait StateMachine: Send + 'static {
     ///
     /// # Errors
     ///
-    /// [`InstallError`] is final: the driver stops.
-    fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
-        Err(InstallError { index: anchor.position.index, source: "this state machine has no snapshots".into() })
+    /// [`SnapshotInstallError`] is final: the driver stops.
+    fn install(&mut self, anchor: Anchor) -> Result<(), SnapshotInstallError> {
+        Err(SnapshotInstallError { index: anchor.position.index, source: "this state machine has no snapshots".into() })
     }
 
     /// Makes all applied entries durable and returns the last one.
@@ -132,7 +132,7 @@ pub struct ApplyError {
 /// The member stops.
 #[derive(Debug, Error)]
 #[error("the snapshot at entry {index} can't be installed")]
-pub struct InstallError {
+pub struct SnapshotInstallError {
     /// The last entry covered by the snapshot.
     pub index: LogIndex,
     /// The error.

@@ -6,7 +6,7 @@ use blockraft_log::{CompactError, PersistError, ReadError, ResetError};
 use thiserror::Error;
 
 use crate::contradiction::LogContradiction;
-use crate::state_machine::{ApplyError, FlushError, InstallError};
+use crate::state_machine::{ApplyError, FlushError, SnapshotInstallError};
 
 /// Why a driver stopped.
 ///
@@ -45,7 +45,7 @@ pub enum StopReason {
     InstallFailed {
         /// The state machine's error.
         #[source]
-        source: Arc<InstallError>,
+        source: Arc<SnapshotInstallError>,
     },
     /// Committed entries can't be read back from the log before they are applied. The other members continue without
     /// this one.

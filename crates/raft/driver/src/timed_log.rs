@@ -4,8 +4,8 @@ use core::fmt::Debug;
 use std::sync::Arc;
 
 use blockraft_log::{
-    Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, PersistError, ResetError,
-    WriteTotals,
+    Anchor, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, LogWriteBatch, PersistError,
+    ResetError, WriteTotals,
 };
 use blockraft_types::{GroupId, LogIndex, PersistReceipt};
 
@@ -45,7 +45,7 @@ impl<T: WriteTimer> LogStore for TimedLog<T> {
         self.log.load(group)
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         if batches.is_empty() {
             return self.log.persist(batches);
         }

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use blockraft_log::{Anchor, Batch};
+use blockraft_log::{Anchor, LogWriteBatch};
 
 use crate::effect::Effect;
 
@@ -18,12 +18,12 @@ pub(crate) struct LogWrites {
 #[derive(Debug)]
 enum LogWrite {
     Reset(Anchor),
-    Batch(Batch),
+    Batch(LogWriteBatch),
 }
 
 impl LogWrites {
     /// Queues a batch, behind the reset if one is given, and emits the effects that are possible now.
-    pub(crate) fn push(&mut self, reset: Option<Anchor>, batch: Batch, effects: &mut Vec<Effect>) {
+    pub(crate) fn push(&mut self, reset: Option<Anchor>, batch: LogWriteBatch, effects: &mut Vec<Effect>) {
         let is_idle = self.waiting.is_empty();
         self.waiting.extend(reset.map(LogWrite::Reset));
         self.waiting.push_back(LogWrite::Batch(batch));

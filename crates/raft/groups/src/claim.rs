@@ -6,26 +6,26 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio_util::sync::DropGuard;
 
-use crate::registry::Registry;
-use crate::router::Router;
+use crate::registry::GroupRegistry;
+use crate::router::HostMessageRouter;
 
 /// The state that a host's handles share with its groups. The host stops when the last of them is dropped.
 #[derive(Debug)]
 pub(crate) struct SharedHost {
-    pub(crate) router: Arc<Router>,
-    pub(crate) registry: Registry,
+    pub(crate) router: Arc<HostMessageRouter>,
+    pub(crate) registry: GroupRegistry,
     pub(crate) claimed: Mutex<BTreeSet<String>>,
     pub(crate) _stop: DropGuard,
 }
 
 /// The exclusive right to run, create or delete a group on a host.
 #[derive(Debug)]
-pub(crate) struct GroupClaim {
+pub(crate) struct ExclusiveGroupLock {
     pub(crate) host: Arc<SharedHost>,
     pub(crate) group: String,
 }
 
-impl GroupClaim {
+impl ExclusiveGroupLock {
     /// Claims `group`. Returns `None` while it is already claimed.
     pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
         let is_free = host.claimed.lock().insert(group.to_owned());
@@ -33,7 +33,7 @@ impl GroupClaim {
     }
 }
 
-impl Drop for GroupClaim {
+impl Drop for ExclusiveGroupLock {
     fn drop(&mut self) {
         self.host.claimed.lock().remove(&self.group);
     }

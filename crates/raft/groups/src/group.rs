@@ -10,7 +10,7 @@ use blockraft_transport::{Binding, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use tracing::{Instrument, error_span};
 
-use crate::claim::GroupClaim;
+use crate::claim::ExclusiveGroupLock;
 use crate::member::MemberTransport;
 
 /// A member's slot on a [`Host`](crate::Host): its directory and its transport. It can be used for one start.
@@ -19,7 +19,7 @@ use crate::member::MemberTransport;
 #[derive(Debug)]
 #[must_use]
 pub struct Group {
-    pub(crate) claim: GroupClaim,
+    pub(crate) claim: ExclusiveGroupLock,
     pub(crate) member: NodeId,
     pub(crate) directory: PathBuf,
     pub(crate) has_metrics: bool,

@@ -12,11 +12,11 @@ use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::claim::{GroupClaim, SharedHost};
+use crate::claim::{ExclusiveGroupLock, SharedHost};
 use crate::error::Error;
 use crate::group::Group;
-use crate::registry::{Registry, check_name};
-use crate::router::Router;
+use crate::registry::{GroupRegistry, check_name};
+use crate::router::HostMessageRouter;
 use crate::state::HostState;
 
 /// The id of a host, above 0. It is unrelated to the ids of the members that the host runs.
@@ -52,7 +52,7 @@ impl Host {
     ) -> Result<Self, Error> {
         let address = parse_host(id, address)?;
         let directory = directory.into();
-        let registry = on_thread(move || Registry::open(&directory)).await?;
+        let registry = on_thread(move || GroupRegistry::open(&directory)).await?;
         let host = Self::start_on(id, address, registry, transport, BootNonce(rand::random())).await?;
         Ok(Self { has_threads: true, ..host })
     }
@@ -60,14 +60,15 @@ impl Host {
     pub(crate) async fn start_on(
         id: HostId,
         address: PeerAddress,
-        registry: Registry,
+        registry: GroupRegistry,
         transport: impl TransportOpener,
         boot: BootNonce,
     ) -> Result<Self, Error> {
         let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot };
-        let opened = transport.open(Binding::new(own, address.clone(), Arc::new(HostPolicy::default()))).await;
+        let opened = transport.open(Binding::new(own, address.clone(), Arc::new(HostIdentityPolicy::default()))).await;
         let state = HostState { own_address: address.to_string(), newest_channel: boot.0, ..HostState::default() };
-        let router = Arc::new(Router { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
+        let router =
+            Arc::new(HostMessageRouter { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
         let stop = CancellationToken::new();
         let shared = SharedHost {
             router: Arc::clone(&router),
@@ -168,10 +169,11 @@ impl Host {
     async fn with_claim<T: Send + 'static>(
         &self,
         name: &str,
-        work: impl FnOnce(GroupClaim) -> Result<T, Error> + Send + 'static,
+        work: impl FnOnce(ExclusiveGroupLock) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         check_name(name)?;
-        let claim = GroupClaim::take(&self.shared, name).ok_or_else(|| Error::InUse { group: name.to_owned() })?;
+        let claim =
+            ExclusiveGroupLock::take(&self.shared, name).ok_or_else(|| Error::InUse { group: name.to_owned() })?;
         if self.has_threads { on_thread(|| work(claim)).await } else { work(claim) }
     }
 }
@@ -189,11 +191,11 @@ fn parse_host(id: HostId, address: impl fmt::Display) -> Result<PeerAddress, Err
 
 /// Keeps other processes from taking a host's connections, and with them the traffic of all its groups.
 #[derive(Debug, Default)]
-struct HostPolicy {
+struct HostIdentityPolicy {
     last_refused: Mutex<Option<Peer>>,
 }
 
-impl IdentityPolicy for HostPolicy {
+impl IdentityPolicy for HostIdentityPolicy {
     /// Refuses a plain `RaftNode`. Any host is admitted, since the members check each other.
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         if peer.incarnation == HOST_INCARNATION { Ok(()) } else { Err(IdentityRefusal::OtherIncarnation) }

@@ -8,27 +8,27 @@ use blockraft_transport::ConnectFailure;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::{ConnectionLimits, Connections};
 use blockraft_transport::{
-    Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerStatus, Probe, SendError, Transport,
+    Binding, Bulk, BulkError, Incoming, Peer, PeerAddress, PeerProbeOutcome, PeerStatus, SendError, Transport,
 };
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::channel::ChannelSender;
-use crate::claim::GroupClaim;
-use crate::router::Router;
+use crate::claim::ExclusiveGroupLock;
+use crate::router::HostMessageRouter;
 use crate::state::{DialState, HostState, HostedMember, MemberQueues};
 
 #[derive(Debug)]
 pub(crate) struct MemberTransport {
-    router: Arc<Router>,
+    router: Arc<HostMessageRouter>,
     queues: Arc<MemberQueues>,
     /// `None` once closed. Another member of the group may then run on this host.
-    claim: Mutex<Option<GroupClaim>>,
+    claim: Mutex<Option<ExclusiveGroupLock>>,
 }
 
 impl MemberTransport {
-    pub(crate) fn open(claim: GroupClaim, binding: &Binding) -> io::Result<Self> {
+    pub(crate) fn open(claim: ExclusiveGroupLock, binding: &Binding) -> io::Result<Self> {
         let own = binding.peer();
         let connections = Connections::new(own.node, ConnectionLimits::default());
         let queues = Arc::new(MemberQueues { connections, bulks: BulkInbox::new(UNREAD_BULK_BYTES_MAX) });
@@ -111,16 +111,16 @@ impl Transport for MemberTransport {
     }
 
     /// The probe finds only members that have a channel to this one.
-    async fn probe(&self, address: &PeerAddress) -> Probe {
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         let host = self.router.state.lock().hosts.get(address).copied();
         let leads_there =
             |sender: &Option<Arc<ChannelSender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
         let found = self.queues.connections.peers().into_iter().find(|(_, sender)| leads_there(sender));
         match found.and_then(|(status, _)| status.connected) {
-            Some(Peer { node, incarnation, .. }) => Probe::Reached { node, incarnation },
-            None => {
-                Probe::Failed(ConnectFailure::Other("no member of the group is connected from that address".to_owned()))
-            }
+            Some(Peer { node, incarnation, .. }) => PeerProbeOutcome::Reached { node, incarnation },
+            None => PeerProbeOutcome::Failed(ConnectFailure::Other(
+                "no member of the group is connected from that address".to_owned(),
+            )),
         }
     }
 

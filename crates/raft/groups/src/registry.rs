@@ -13,7 +13,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{DataPath, open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
+use blockraft_platform::{DataPathGuard, open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 use blockraft_raft::internal::has_never_joined;
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
@@ -22,11 +22,11 @@ use tracing::warn;
 use crate::error::Error;
 
 #[derive(Debug)]
-pub(crate) struct Registry {
+pub(crate) struct GroupRegistry {
     root: PathBuf,
     records: Mutex<BTreeMap<String, GroupRecord>>,
     _lock: File,
-    _data: DataPath,
+    _data: DataPathGuard,
 }
 
 /// A host's record of one group.
@@ -36,7 +36,7 @@ struct GroupRecord {
     deleted: Option<NodeId>,
 }
 
-impl Registry {
+impl GroupRegistry {
     /// Creates the directory if necessary, locks it, and finishes interrupted deletions.
     pub(crate) fn open(root: &Path) -> Result<Self, Error> {
         Self::load(root).map_err(|source| Error::Directory { path: root.to_owned(), source })
@@ -69,7 +69,7 @@ impl Registry {
                 return Err(io::Error::other(format!("it has two members of the group `{group}`: move one away")));
             }
         }
-        let data = DataPath::mark_entries(&root, |name| name == "lock" || parse(name).is_some())?;
+        let data = DataPathGuard::mark_entries(&root, |name| name == "lock" || parse(name).is_some())?;
         Ok(Self { root, records: Mutex::new(records), _lock: lock, _data: data })
     }
 
@@ -146,7 +146,7 @@ pub(crate) fn check_name(group: &str) -> Result<(), Error> {
     Err(Error::Invalid(format!("{group:?} can't name a group: use 1 to {NAME_BYTES_MAX} {rule}")))
 }
 
-/// The group, the kind and the id, if [`Registry::path`] makes this name. A copy such as `…-member-1.old` is no record.
+/// The group, the kind and the id, if [`GroupRegistry::path`] makes this name. A copy such as `…-member-1.old` is no record.
 fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     let (rest, digits) = name.strip_prefix("group-")?.rsplit_once('-')?;
     let (group, kind) = rest.rsplit_once('-')?;

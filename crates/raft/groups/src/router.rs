@@ -16,12 +16,12 @@ use crate::state::{HostLink, HostState};
 use crate::window::SendWindow;
 
 #[derive(Debug)]
-pub(crate) struct Router {
+pub(crate) struct HostMessageRouter {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) state: Mutex<HostState>,
 }
 
-impl Router {
+impl HostMessageRouter {
     /// Runs until the transport closes.
     pub(crate) async fn run(&self) {
         let repeats = async {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::connections::{Connections, OpenError};
-use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress, Probe};
+use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress, PeerProbeOutcome};
 use blockraft_types::NodeId;
 use tokio::sync::Mutex;
 
@@ -148,8 +148,8 @@ impl HostLink {
         let window = Arc::clone(&self.window);
         tokio::spawn(async move {
             let probe = window.transport.probe(&address).await;
-            *is_confirmed =
-                matches!(probe, Probe::Reached { node, .. } if node == window.host) || probe == Probe::Unsupported;
+            *is_confirmed = matches!(probe, PeerProbeOutcome::Reached { node, .. } if node == window.host)
+                || probe == PeerProbeOutcome::Unsupported;
         });
         false
     }

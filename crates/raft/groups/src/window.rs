@@ -24,12 +24,12 @@ pub(crate) struct SendWindow {
     began: Instant,
     send_lock: FairMutex<()>,
     confirmed: Notify,
-    flow: Mutex<FlowState>,
+    flow: Mutex<FlowControlState>,
 }
 
 /// The flow control state of a connection. Positions are byte totals since the connection began.
 #[derive(Debug)]
-struct FlowState {
+struct FlowControlState {
     sent: u64,
     marked: u64,
     confirmed: u64,
@@ -40,7 +40,8 @@ struct FlowState {
 
 impl SendWindow {
     pub(crate) fn new(transport: Arc<dyn Transport>, host: NodeId) -> Self {
-        let flow = FlowState { sent: 0, marked: 0, confirmed: 0, limit: LIMIT_MIN, base_round_trip: Duration::MAX };
+        let flow =
+            FlowControlState { sent: 0, marked: 0, confirmed: 0, limit: LIMIT_MIN, base_round_trip: Duration::MAX };
         Self {
             transport,
             host,
@@ -86,13 +87,13 @@ impl SendWindow {
         self.confirmed.notify_one();
     }
 
-    fn mark(&self, flow: &mut FlowState) {
+    fn mark(&self, flow: &mut FlowControlState) {
         flow.marked = flow.sent;
         self.tell(&HostMessage::Mark { sent: flow.sent, micros: self.began.elapsed().as_micros() as u64 });
     }
 }
 
-impl FlowState {
+impl FlowControlState {
     const fn is_full(&self) -> bool {
         self.sent - self.confirmed >= self.limit
     }

@@ -18,7 +18,7 @@ use parking_lot::{Mutex, MutexGuard};
 ///
 /// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::record_concurrent_process).
 #[derive(Debug, Default)]
-pub struct CloneDetector {
+pub struct ClonedMemberDetector {
     /// The boot nonces of each member's processes, the newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
     /// Processes that have asked for their marks and not yet taken part, the newest first.
@@ -27,7 +27,7 @@ pub struct CloneDetector {
     copies: Mutex<VecDeque<Peer>>,
 }
 
-impl CloneDetector {
+impl ClonedMemberDetector {
     /// Records the sender of a consensus message.
     ///
     /// For members only: they are few, and every one is remembered for ever.
@@ -113,7 +113,7 @@ mod tests {
     use blockraft_transport::Peer;
     use blockraft_types::{BootNonce, Incarnation, NodeId};
 
-    use super::CloneDetector;
+    use super::ClonedMemberDetector;
 
     fn start(boot: u64) -> Peer {
         Peer { node: NodeId(2), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(boot) }
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn of_two_processes_that_take_part_the_earlier_is_superseded() {
-        let starts = CloneDetector::default();
+        let starts = ClonedMemberDetector::default();
         // The process is killed and started again; its last messages may arrive late.
         for boot in [1, 1, 2, 1, 2] {
             starts.heard(start(boot));
@@ -142,7 +142,7 @@ mod tests {
             (&[1, 2], false, [true, false]),
             (&[1, 3], false, [true, false]),
         ] {
-            let starts = CloneDetector::default();
+            let starts = ClonedMemberDetector::default();
             heard.iter().for_each(|boot| starts.heard(start(*boot)));
             assert_eq!(starts.record_concurrent_process(start(2), start(1)), gives_way, "{heard:?}");
             assert_eq!([1, 2].map(|boot| starts.is_superseded(start(boot))), superseded, "{heard:?}");
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_process_that_only_connects_supersedes_nobody() {
-        let starts = CloneDetector::default();
+        let starts = ClonedMemberDetector::default();
         starts.heard(start(1));
         assert!(!starts.is_superseded(start(2)), "it runs on an old copy, and will find out");
         assert!(!starts.is_superseded(start(1)));

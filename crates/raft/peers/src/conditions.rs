@@ -8,14 +8,14 @@
 
 use core::time::Duration;
 
-use blockraft_driver::{AppendGate, MemberCondition, RoleStatus, StateMachine};
+use blockraft_driver::{AppendGate, MemberHealthReport, RoleStatus, StateMachine};
 use blockraft_types::{GroupId, LogIndex, NodeId};
 use bytes::{Buf, BufMut, Bytes};
 use tokio::time::sleep;
 
 use crate::requests::PeerRequests;
 
-/// Sends this member's [`MemberCondition`] to the leader, twice a second and after each change. Never returns.
+/// Sends this member's [`MemberHealthReport`] to the leader, twice a second and after each change. Never returns.
 pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: PeerRequests<SM, G>) {
     report_condition_with(requests, || false).await;
 }
@@ -56,7 +56,7 @@ pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &PeerRe
     }
 }
 
-fn encode(group: GroupId, condition: MemberCondition) -> Bytes {
+fn encode(group: GroupId, condition: MemberHealthReport) -> Bytes {
     let mut frame = PREFIX.to_vec();
     frame.put_u32_le(group.0);
     frame.put_u64_le(condition.applied.0);
@@ -75,10 +75,10 @@ fn encode(group: GroupId, condition: MemberCondition) -> Bytes {
 }
 
 /// `None` unless `frame` is a report about `group`.
-pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<MemberCondition> {
+pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<MemberHealthReport> {
     let mut frame = frame.strip_prefix(PREFIX)?;
     frame.try_get_u32_le().ok().filter(|found| *found == group.0)?;
-    let mut condition = MemberCondition::default();
+    let mut condition = MemberHealthReport::default();
     let applied = frame.try_get_u64_le().ok()?;
     let flags = frame.try_get_u8().ok()?;
     condition.applied = LogIndex(applied);
@@ -103,11 +103,11 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
-    use super::{GroupId, LogIndex, MemberCondition, decode, encode};
+    use super::{GroupId, LogIndex, MemberHealthReport, decode, encode};
 
     #[test]
     fn a_report_has_a_fixed_format_that_later_releases_can_extend() {
-        let mut condition = MemberCondition::default();
+        let mut condition = MemberHealthReport::default();
         (condition.applied, condition.is_obstructed) = (LogIndex(258), true);
         let frame = encode(GroupId(7), condition);
         assert_eq!(&frame[..], b"bP\x04\x07\0\0\0\x02\x01\0\0\0\0\0\0\x02");
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn a_priority_follows_the_fields_of_the_first_format() {
         for (declines, has_chosen, flags) in [(false, false, 0x10), (true, false, 0x14), (false, true, 0x18)] {
-            let mut condition = MemberCondition::default();
+            let mut condition = MemberHealthReport::default();
             condition.priority = -2;
             condition.declines_leadership = declines;
             condition.has_chosen_leader = has_chosen;

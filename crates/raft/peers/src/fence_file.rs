@@ -4,7 +4,7 @@
 
 use std::io;
 
-use blockraft_log::Damage;
+use blockraft_log::DataDamageError;
 use blockraft_types::NodeId;
 
 /// The name of the file in a node's directory.
@@ -25,7 +25,7 @@ pub fn decode(contents: io::Result<Vec<u8>>) -> io::Result<Option<NodeId>> {
             "the file `{NAME}` is damaged. It records that this node was removed from its cluster, so delete it only to \
              undo a mistaken forced recovery"
         );
-        io::Error::new(io::ErrorKind::InvalidData, Damage::new(text))
+        io::Error::new(io::ErrorKind::InvalidData, DataDamageError::new(text))
     };
     id.map(|id| Some(NodeId(id))).ok_or_else(damaged)
 }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_types::frames::raft::RaftMessage;
-use blockraft_types::{BodyDigest, EntryHead, EntryKind, Message, NodeId};
+use blockraft_types::{BodyDigest, EntryKind, EntryMetadata, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tracing::debug;
@@ -100,7 +100,7 @@ impl ForwardedBodies {
     }
 }
 
-fn is_omitted(head: &EntryHead) -> bool {
+fn is_omitted(head: &EntryMetadata) -> bool {
     head.body_bytes == 0 && head.kind == EntryKind::Command && head.body_digest != BodyDigest::of(&[])
 }
 

@@ -19,8 +19,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_transport::{
-    Bulk, BulkError, CertificateEnds, ConnectFailure, IdentityPolicy, IdentityRefusal, Incoming, Peer, PeerAddress,
-    PeerStatus, Probe, SendError, Transport,
+    Bulk, BulkError, CertificateExpiryTimes, ConnectFailure, IdentityPolicy, IdentityRefusal, Incoming, Peer,
+    PeerAddress, PeerProbeOutcome, PeerStatus, SendError, Transport,
 };
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -30,7 +30,7 @@ use tracing::error;
 
 /// A transport that exposes only admitted peers.
 #[derive(Debug)]
-pub struct GuardedTransport {
+pub struct AdmittedPeersTransport {
     inner: Arc<dyn Transport>,
     policy: Option<Arc<dyn IdentityPolicy>>,
     versions: RangeInclusive<u16>,
@@ -74,7 +74,7 @@ impl GuardedConnection {
     }
 }
 
-impl GuardedTransport {
+impl AdmittedPeersTransport {
     /// Wraps `inner`, and exposes only the peers that `policy` admits, once they have greeted with at least the oldest
     /// of `versions`.
     ///
@@ -288,7 +288,7 @@ impl GuardedTransport {
 }
 
 #[async_trait]
-impl Transport for GuardedTransport {
+impl Transport for AdmittedPeersTransport {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         if self.shows(to) { self.inner.send(to, frame) } else { Err(SendError::NotConnected { peer: to }) }
     }
@@ -359,11 +359,11 @@ impl Transport for GuardedTransport {
         Some(ConnectFailure::Other(cause.to_owned()))
     }
 
-    async fn probe(&self, address: &PeerAddress) -> Probe {
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         self.inner.probe(address).await
     }
 
-    fn certificate_ends(&self) -> Option<CertificateEnds> {
+    fn certificate_ends(&self) -> Option<CertificateExpiryTimes> {
         self.inner.certificate_ends()
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::node::{
-    self, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult, RequesterState,
+    self, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult, ReadRequesterState,
 };
 use blockraft_types::frames::{FrameKind, frame, raft};
 use blockraft_types::{Message, NodeId};
@@ -13,16 +13,20 @@ use bytes::Bytes;
 use tracing::{debug, info, warn};
 
 use crate::conditions;
-use crate::parts::{self, PartOutcome};
+use crate::parts::{self, MessagePartOutcome};
 use crate::requests::PeerRequests;
-use crate::serving::IncomingWork;
+use crate::serving::IncomingPeerWork;
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Handles an event or frame from the transport, without waiting, and returns the work that is left for the caller.
     ///
     /// `before_raft` sees each consensus message, with its bodies, just before the driver gets it.
     #[must_use]
-    pub fn take(&self, incoming: Incoming, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<IncomingWork> {
+    pub fn take(
+        &self,
+        incoming: Incoming,
+        before_raft: impl Fn(NodeId, &Message, &[Bytes]),
+    ) -> Option<IncomingPeerWork> {
         match incoming {
             Incoming::Connected(peer) => {
                 info!(peer = peer.node.0, incarnation = %peer.incarnation, "peer_connected");
@@ -66,7 +70,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             return None;
         }
         let guard = &self.shared.rollback_guard;
-        let Some(PartOutcome { progress, frame }) = guard.parts.receive(from.node, part) else {
+        let Some(MessagePartOutcome { progress, frame }) = guard.parts.receive(from.node, part) else {
             debug!(peer = from.node.0, "ignored_part");
             return None;
         };
@@ -81,14 +85,14 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         from: Peer,
         bytes: Bytes,
         before_raft: impl Fn(NodeId, &Message, &[Bytes]),
-    ) -> Option<IncomingWork> {
+    ) -> Option<IncomingPeerWork> {
         let node = from.node;
         let read = match frame::kind(&bytes) {
             Ok(FrameKind::Raft) => self.raft(from, bytes, before_raft).map(|()| None),
             Ok(FrameKind::Node) => {
                 node::decode_with_state(bytes).map(|(message, state)| self.node_message(from, message, state))
             }
-            Ok(FrameKind::Exchange) => Ok(Some(IncomingWork::Other { from, frame: bytes })),
+            Ok(FrameKind::Exchange) => Ok(Some(IncomingPeerWork::Other { from, frame: bytes })),
             Ok(kind @ (FrameKind::ClientRequest | FrameKind::ClientResponse)) => {
                 warn!(peer = node.0, %kind, "refused_frame");
                 Ok(None)
@@ -124,7 +128,12 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         Ok(())
     }
 
-    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<RequesterState>) -> Option<IncomingWork> {
+    fn node_message(
+        &self,
+        from: Peer,
+        message: NodeMessage,
+        state: Option<ReadRequesterState>,
+    ) -> Option<IncomingPeerWork> {
         match message {
             NodeMessage::Forward(forward) if forward.group == self.shared.group => {
                 return self.serve_forward(from.node, forward);

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::clone_detector::CloneDetector;
+use crate::clone_detector::ClonedMemberDetector;
 use crate::removal_fence::RemovalFence;
 
 /// Checks peers against the active membership and the committed removals.
@@ -27,7 +27,7 @@ use crate::removal_fence::RemovalFence;
 #[derive(Debug)]
 pub struct KnownMembers {
     known: RwLock<KnownMemberships>,
-    starts: OnceLock<Arc<CloneDetector>>,
+    starts: OnceLock<Arc<ClonedMemberDetector>>,
     fence: OnceLock<Arc<RemovalFence>>,
     /// The refusals of this node by other nodes.
     peer_refusals: watch::Sender<RefusalTimes>,
@@ -146,7 +146,7 @@ impl KnownMembers {
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
-    pub fn set_clone_detector(&self, starts: Arc<CloneDetector>) {
+    pub fn set_clone_detector(&self, starts: Arc<ClonedMemberDetector>) {
         // A node is assembled only once, so this is the first call.
         let _first = self.starts.set(starts);
     }

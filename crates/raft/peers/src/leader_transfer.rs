@@ -12,7 +12,7 @@ use crate::conditions::announce_choice;
 use crate::requests::PeerRequests;
 
 /// The choices that the caller of [`PeerRequests::transfer_leadership`] makes: the target, retries and errors.
-pub trait TransferPlan {
+pub trait LeaderTransferPolicy {
     /// Why the transfer failed, in the caller's terms.
     type Error;
 
@@ -42,8 +42,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// For the rest of that term, the target doesn't hand over to a member of higher priority.
     ///
     /// # Errors
-    /// Those of the plan. The transfer may still happen after [`TransferPlan::not_elected`].
-    pub async fn transfer_leadership<P: TransferPlan + Sync>(
+    /// Those of the plan. The transfer may still happen after [`LeaderTransferPolicy::not_elected`].
+    pub async fn transfer_leadership<P: LeaderTransferPolicy + Sync>(
         &self,
         plan: &P,
         deadline: Instant,

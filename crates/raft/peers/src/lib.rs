@@ -5,10 +5,10 @@
 //! # The contract
 //!
 //! 1. Call [`set_addresses`], [`RemovalFence::restore`], [`RemovalFence::restore_undone`] and [`RollbackGuard::ask_all`]
-//!    before the driver starts, and give the driver a [`GuardedOutbox`].
-//! 2. Pass everything from the transport's control lane to [`PeerRequests::take`], and perform the returned [`IncomingWork`].
+//!    before the driver starts, and give the driver a [`RollbackGuardedOutbox`].
+//! 2. Pass everything from the transport's control lane to [`PeerRequests::take`], and perform the returned [`IncomingPeerWork`].
 //! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
-//!    [`log_outages`] or your own loop around [`Outages`].
+//!    [`log_outages`] or your own loop around [`MemberOutages`].
 //! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
@@ -39,15 +39,15 @@ mod serving;
 mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
-pub use clone_detector::CloneDetector;
+pub use clone_detector::ClonedMemberDetector;
 pub use conditions::{report_condition, report_condition_with};
 pub use index_rounds::{ReadIndexRequester, confirm_rounds};
-pub use leader_transfer::TransferPlan;
-pub use member_changes::{MembersError, MembersObstacle, MembersOutcome};
-pub use outages::{Outages, log_outages};
+pub use leader_transfer::LeaderTransferPolicy;
+pub use member_changes::{MemberChangeBlocker, MemberChangeError, MemberChangeOutcome};
+pub use outages::{MemberOutages, log_outages};
 pub use pending_requests::{PendingRequest, PendingRequests};
 pub use removal_fence::RemovalFence;
 pub use requests::{PeerRequests, ReadIndexFailure, RetrySafety};
-pub use rollback_guard::{GuardedOutbox, RollbackGuard};
-pub use serving::{Forwarded, IncomingWork};
-pub use voter_changes::{VoterGoal, VoterLink, VotersError};
+pub use rollback_guard::{RollbackGuard, RollbackGuardedOutbox};
+pub use serving::{Forwarded, IncomingPeerWork};
+pub use voter_changes::{RequestedVoters, VoterChangeError, VoterChangeForwarder};

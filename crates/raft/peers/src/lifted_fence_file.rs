@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use blockraft_log::Damage;
+use blockraft_log::DataDamageError;
 use blockraft_types::NodeId;
 
 /// The name of the file in a node's directory.
@@ -25,7 +25,7 @@ pub fn decode(contents: io::Result<Vec<u8>>) -> io::Result<BTreeSet<NodeId>> {
     nodes.ok_or_else(|| {
         let text =
             format!("the file `{NAME}` is damaged. Wipe the node whose forced recovery you undid, then delete it");
-        io::Error::new(io::ErrorKind::InvalidData, Damage::new(text))
+        io::Error::new(io::ErrorKind::InvalidData, DataDamageError::new(text))
     })
 }
 

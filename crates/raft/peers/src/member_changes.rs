@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use blockraft_driver::{ActiveMembership, AppendGate, MembershipStatus, StateMachine};
 use blockraft_types::frames::node::ChangeMembersResult;
-use blockraft_types::{ChangeRefusal, MembershipChange, NodeId};
+use blockraft_types::{MembershipChange, MembershipChangeRefusal, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -16,7 +16,7 @@ use crate::requests::PeerRequests;
 
 /// Success: the members are as requested, and the configuration is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MembersOutcome {
+pub enum MemberChangeOutcome {
     /// No change was necessary.
     AlreadySo,
     /// The members were changed.
@@ -28,17 +28,17 @@ pub enum MembersOutcome {
 /// Repeating the request is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum MembersError {
+pub enum MemberChangeError {
     /// Refused permanently: the request itself is wrong.
     #[error("refused: {0}")]
-    Refused(ChangeRefusal),
+    Refused(MembershipChangeRefusal),
     /// The change isn't finished. A change that has begun continues by itself; repeat the request.
     #[error("not done within {within:?}: {reason}")]
     NotYet {
         /// How long the node tried.
         within: Duration,
         /// The last obstacle.
-        reason: MembersObstacle,
+        reason: MemberChangeBlocker,
     },
     /// This node is stopping or has stopped.
     #[error("this node is stopping")]
@@ -48,13 +48,13 @@ pub enum MembersError {
 /// Why a membership change has to wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum MembersObstacle {
+pub enum MemberChangeBlocker {
     /// No leader could be asked.
     #[error("no leader is known: a majority of the members must be up and connected")]
     NoLeader,
     /// The leader refused for now.
     #[error(transparent)]
-    Leader(ChangeRefusal),
+    Leader(MembershipChangeRefusal),
     /// A learner can't use the cluster's bucket.
     #[error("node {node} hasn't used the cluster's bucket yet: `blockraft bucket status` says why")]
     NoBucket {
@@ -78,54 +78,54 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// A request to revert resolves when no change is under way. Dropping the future leaves the outcome unknown.
     ///
     /// # Errors
-    /// See [`MembersError`].
+    /// See [`MemberChangeError`].
     pub async fn change_members(
         &self,
         change: &MembershipChange,
         within: Duration,
-    ) -> Result<MembersOutcome, MembersError> {
+    ) -> Result<MemberChangeOutcome, MemberChangeError> {
         let deadline = Instant::now() + within;
         let mut memberships = self.driver().memberships();
-        let mut outcome = MembersOutcome::AlreadySo;
-        let mut reason = MembersObstacle::NoLeader;
+        let mut outcome = MemberChangeOutcome::AlreadySo;
+        let mut reason = MemberChangeBlocker::NoLeader;
         let no_change = MembershipChange::Reconfigure { promote: BTreeSet::new(), remove: BTreeSet::new() };
         let mut question = change;
         loop {
             if self.left_after(change) {
-                return Ok(MembersOutcome::Changed);
+                return Ok(MemberChangeOutcome::Changed);
             }
             let fence = self.removal_fence();
             let response = if fence.is_up() { None } else { self.ask_for_change(question).await };
             if let Some(by) = fence.superseded_by() {
-                reason = MembersObstacle::Superseded { by };
+                reason = MemberChangeBlocker::Superseded { by };
             }
             match response.filter(|_| !fence.is_up()) {
                 Some(ChangeMembersResult::AlreadySo) => return Ok(outcome),
                 Some(ChangeMembersResult::Begun { .. }) => {
-                    outcome = MembersOutcome::Changed;
-                    reason = MembersObstacle::UnderWay;
+                    outcome = MemberChangeOutcome::Changed;
+                    reason = MemberChangeBlocker::UnderWay;
                 }
                 // The change was reverted, was completed, or is committed and not finished. An empty change succeeds
                 // once no other is under way.
-                Some(ChangeMembersResult::Refused(ChangeRefusal::NothingToRevert)) => {
+                Some(ChangeMembersResult::Refused(MembershipChangeRefusal::NothingToRevert)) => {
                     question = &no_change;
                     continue;
                 }
                 Some(ChangeMembersResult::Refused(refusal)) if is_for_now(&refusal) => {
-                    reason = MembersObstacle::Leader(refusal);
+                    reason = MemberChangeBlocker::Leader(refusal);
                 }
-                Some(ChangeMembersResult::Refused(refusal)) => return Err(MembersError::Refused(refusal)),
+                Some(ChangeMembersResult::Refused(refusal)) => return Err(MemberChangeError::Refused(refusal)),
                 Some(ChangeMembersResult::Unknown) | None => {
                     // The leader may have begun the change.
-                    outcome = MembersOutcome::Changed;
+                    outcome = MemberChangeOutcome::Changed;
                 }
             }
             if Instant::now() >= deadline {
-                return Err(MembersError::NotYet { within, reason });
+                return Err(MemberChangeError::NotYet { within, reason });
             }
             // Any new configuration may remove the obstacle.
             if timeout(PAUSE, memberships.changed()).await.is_ok_and(|news| news.is_err()) {
-                return Err(MembersError::Stopping);
+                return Err(MemberChangeError::Stopping);
             }
             sleep(PAUSE / 10).await;
         }
@@ -146,15 +146,15 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 }
 
 /// Whether the refusal is temporary, so that the same request may succeed a moment later.
-const fn is_for_now(refusal: &ChangeRefusal) -> bool {
+const fn is_for_now(refusal: &MembershipChangeRefusal) -> bool {
     matches!(
         refusal,
-        ChangeRefusal::NotLeader { .. }
-            | ChangeRefusal::Transferring { .. }
-            | ChangeRefusal::TermNotSettled
-            | ChangeRefusal::InProgress { .. }
-            | ChangeRefusal::NotCaughtUp { .. }
-            | ChangeRefusal::QuorumSilent
+        MembershipChangeRefusal::NotLeader { .. }
+            | MembershipChangeRefusal::Transferring { .. }
+            | MembershipChangeRefusal::TermNotSettled
+            | MembershipChangeRefusal::InProgress { .. }
+            | MembershipChangeRefusal::NotCaughtUp { .. }
+            | MembershipChangeRefusal::QuorumSilent
     )
 }
 

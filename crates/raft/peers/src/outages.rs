@@ -17,7 +17,7 @@ pub async fn log_outages(
     mut memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
 ) {
-    let mut outages = Outages::default();
+    let mut outages = MemberOutages::default();
     while !matches!(timeout(CHECK_INTERVAL, memberships.changed()).await, Ok(Err(_))) {
         let others: Vec<_> = memberships.borrow().membership.members().map(|(node, _)| node).collect();
         let links = transport.peers();
@@ -29,21 +29,21 @@ pub async fn log_outages(
 
 /// The members that can't be reached at present.
 #[derive(Debug, Default)]
-pub struct Outages(BTreeMap<NodeId, Outage>);
+pub struct MemberOutages(BTreeMap<NodeId, MemberOutage>);
 
 #[derive(Debug)]
-struct Outage {
+struct MemberOutage {
     since: Instant,
     next_warning: Duration,
 }
 
-impl Outages {
+impl MemberOutages {
     /// Records whether each other member is reachable, and logs long outages and their ends.
     pub fn update(&mut self, members: impl Iterator<Item = (NodeId, bool)>, transport: &dyn Transport) {
         let mut earlier = core::mem::take(&mut self.0);
         for (node, is_reachable) in members {
             let mut outage =
-                earlier.remove(&node).unwrap_or(Outage { since: Instant::now(), next_warning: FIRST_WARNING });
+                earlier.remove(&node).unwrap_or(MemberOutage { since: Instant::now(), next_warning: FIRST_WARNING });
             let elapsed = outage.since.elapsed();
             if is_reachable {
                 if outage.next_warning != FIRST_WARNING {

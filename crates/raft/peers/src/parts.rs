@@ -15,7 +15,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_driver::TransitProgress;
+use blockraft_driver::MessageTransitProgress;
 use blockraft_transport::{SendError, Transport};
 use blockraft_types::frames::Frame;
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 #[derive(Debug)]
-pub(crate) struct PartTransfers {
+pub(crate) struct MultipartMessageTransfers {
     transport: Arc<dyn Transport>,
     group: GroupId,
     /// The number of the last frame. Locked while a frame is queued, so that the parts of two frames don't interleave.
@@ -49,28 +49,28 @@ struct PeerTransferState {
 #[derive(Debug)]
 struct PartialMessage {
     /// The header of the next part.
-    next: PartHeader,
+    next: MessagePartHeader,
     bytes: Vec<u8>,
     reported: Instant,
 }
 
 /// The result of a part or a receipt.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct PartOutcome {
-    pub(crate) progress: Option<(Term, TransitProgress)>,
+pub(crate) struct MessagePartOutcome {
+    pub(crate) progress: Option<(Term, MessageTransitProgress)>,
     pub(crate) frame: Option<Bytes>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PartKind {
+pub(crate) enum MessagePartKind {
     Append = 1,
     Forward = 2,
     Receipt = 3,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct PartHeader {
-    kind: PartKind,
+struct MessagePartHeader {
+    kind: MessagePartKind,
     group: GroupId,
     term: Term,
     number: u32,
@@ -78,7 +78,7 @@ struct PartHeader {
     length: u32,
 }
 
-impl PartTransfers {
+impl MultipartMessageTransfers {
     pub(crate) fn new(transport: Arc<dyn Transport>, group: GroupId) -> Self {
         Self { transport, group, number: Mutex::default(), links: Mutex::default() }
     }
@@ -86,7 +86,7 @@ impl PartTransfers {
     /// Queues a frame, in parts if it is large. After an error the frame never arrives.
     ///
     /// The encoder has checked the frame's size. Its bodies are copied once, directly into the parts.
-    pub(crate) fn send(&self, to: NodeId, kind: PartKind, term: Term, frame: Frame) -> Result<(), SendError> {
+    pub(crate) fn send(&self, to: NodeId, kind: MessagePartKind, term: Term, frame: Frame) -> Result<(), SendError> {
         let length = frame.frame_bytes();
         if length <= PART_BYTES {
             return self.transport.send(to, frame.into_contiguous());
@@ -98,7 +98,8 @@ impl PartTransfers {
         };
         let mut number = self.number.lock();
         *number = number.wrapping_add(1);
-        let header = PartHeader { kind, group: self.group, term, number: *number, offset: 0, length: length as u32 };
+        let header =
+            MessagePartHeader { kind, group: self.group, term, number: *number, offset: 0, length: length as u32 };
         let sent = header
             .split(&frame, size)
             .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
@@ -110,18 +111,21 @@ impl PartTransfers {
     }
 
     /// Handles a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
-    pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<PartOutcome> {
-        let header = PartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
+    pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<MessagePartOutcome> {
+        let header = MessagePartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
         let now = Instant::now();
         let mut links = self.links.lock();
         let link = links.entry(from).or_default();
         let transit = match header.kind {
-            PartKind::Append => TransitProgress::AppendArriving,
-            PartKind::Forward => TransitProgress::RequestArriving,
-            PartKind::Receipt => {
+            MessagePartKind::Append => MessageTransitProgress::AppendArriving,
+            MessagePartKind::Forward => MessageTransitProgress::RequestArriving,
+            MessagePartKind::Receipt => {
                 link.progressed = Some(now);
                 link.confirmed = Some(now);
-                return Some(PartOutcome { progress: Some((header.term, TransitProgress::Confirmed)), frame: None });
+                return Some(MessagePartOutcome {
+                    progress: Some((header.term, MessageTransitProgress::Confirmed)),
+                    frame: None,
+                });
             }
         };
         let end = header.offset.checked_add(part.len().try_into().ok()?).filter(|end| *end <= header.length)?;
@@ -140,10 +144,11 @@ impl PartTransfers {
         let frame = link.arriving.take_if(|_| end == header.length).map(|complete| complete.bytes.into());
         drop(links);
         if is_slow {
-            let _more_follow =
-                self.transport.send(from, PartHeader { kind: PartKind::Receipt, ..header }.with_capacity(0).into());
+            let _more_follow = self
+                .transport
+                .send(from, MessagePartHeader { kind: MessagePartKind::Receipt, ..header }.with_capacity(0).into());
         }
-        Some(PartOutcome { progress: is_slow.then_some((header.term, transit)), frame })
+        Some(MessagePartOutcome { progress: is_slow.then_some((header.term, transit)), frame })
     }
 
     pub(crate) fn disconnected(&self, peer: NodeId) {
@@ -179,7 +184,7 @@ impl PeerTransferState {
     }
 }
 
-impl PartHeader {
+impl MessagePartHeader {
     /// The encoded parts of `frame` with their offsets. Each but the last has `size` bytes of the frame.
     fn split(self, frame: &Frame, size: usize) -> impl Iterator<Item = (u32, Bytes)> {
         let mut bodies = frame.bodies.iter();
@@ -216,7 +221,7 @@ impl PartHeader {
     fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let code = bytes.try_get_u8().ok()?;
         Some(Self {
-            kind: [PartKind::Append, PartKind::Forward, PartKind::Receipt]
+            kind: [MessagePartKind::Append, MessagePartKind::Forward, MessagePartKind::Receipt]
                 .into_iter()
                 .find(|kind| *kind as u8 == code)?,
             group: GroupId(bytes.try_get_u32_le().ok()?),

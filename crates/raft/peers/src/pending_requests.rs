@@ -9,12 +9,12 @@ use tokio::sync::oneshot;
 /// Waiting callers by key.
 #[derive(Debug)]
 pub struct PendingRequests<K, V> {
-    requesters: Mutex<HashMap<K, Requesters<V>>>,
+    requesters: Mutex<HashMap<K, WaitingCallers<V>>>,
 }
 
 /// The callers of one key, in order of arrival. Most keys have one, which needs no allocation.
 #[derive(Debug)]
-struct Requesters<V> {
+struct WaitingCallers<V> {
     earlier: Vec<oneshot::Sender<V>>,
     latest: Option<oneshot::Sender<V>>,
 }
@@ -24,7 +24,7 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
     pub fn wait(&self, key: K) -> PendingRequest<'_, K, V> {
         let (sender, response) = oneshot::channel();
         let mut by_key = self.lock();
-        let requesters = by_key.entry(key.clone()).or_insert(Requesters { earlier: Vec::new(), latest: None });
+        let requesters = by_key.entry(key.clone()).or_insert(WaitingCallers { earlier: Vec::new(), latest: None });
         requesters.earlier.extend(requesters.latest.replace(sender));
         PendingRequest { pending_requests: self, key, response }
     }
@@ -50,7 +50,7 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<K, Requesters<V>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<K, WaitingCallers<V>>> {
         // No statement under the lock can panic.
         self.requesters.lock()
     }

@@ -44,15 +44,15 @@ pub struct RemovalFence {
     own: NodeId,
     /// Weak, because the transport's policy holds the fence.
     transport: Weak<dyn Transport>,
-    state: Mutex<FenceState>,
+    state: Mutex<RemovalFenceState>,
     superseded_by: watch::Sender<Option<NodeId>>,
     /// The writer of the file, until it has succeeded.
     unwritten: Mutex<Option<PendingFileWrite>>,
-    undone_writer: Mutex<Option<UndoneWriter>>,
+    undone_writer: Mutex<Option<UndoneRemovalWriter>>,
 }
 
 #[derive(Debug)]
-struct FenceState {
+struct RemovalFenceState {
     active_membership: Membership,
     /// When this node last refused each removed peer.
     refusals: BTreeMap<NodeId, Instant>,
@@ -73,11 +73,11 @@ impl fmt::Debug for PendingFileWrite {
     }
 }
 
-struct UndoneWriter(Box<WriteFile>);
+struct UndoneRemovalWriter(Box<WriteFile>);
 
-impl fmt::Debug for UndoneWriter {
+impl fmt::Debug for UndoneRemovalWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("UndoneWriter")
+        f.write_str("UndoneRemovalWriter")
     }
 }
 
@@ -86,7 +86,11 @@ impl RemovalFence {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(FenceState { active_membership, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
+            state: Mutex::new(RemovalFenceState {
+                active_membership,
+                refusals: BTreeMap::new(),
+                undone: BTreeSet::new(),
+            }),
             superseded_by: watch::Sender::new(None),
             unwritten: Mutex::default(),
             undone_writer: Mutex::default(),
@@ -111,7 +115,7 @@ impl RemovalFence {
     /// `write` replaces their file durably.
     pub fn restore_undone(&self, stored: BTreeSet<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
         self.state.lock().undone = stored;
-        *self.undone_writer.lock() = Some(UndoneWriter(Box::new(write)));
+        *self.undone_writer.lock() = Some(UndoneRemovalWriter(Box::new(write)));
     }
 
     /// The voters whose reports are ignored, because the operator has undone their forced recovery.

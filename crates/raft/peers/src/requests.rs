@@ -10,34 +10,36 @@ use core::task::{Context, Waker};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::change::ChangeError;
+use blockraft_driver::change::MembershipChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
-use blockraft_driver::{ActiveMembership, AppendGate, ChangeOutcome, DriverHandle, StateMachine};
+use blockraft_driver::{ActiveMembership, AppendGate, DriverHandle, MembershipChangeOutcome, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::frame::EncodeError;
 use blockraft_types::frames::node::{
-    self, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
-    ReadIndexResult, RequesterState,
+    self, ChangeMembersRequest, ChangeMembersResult, ForwardRequest, ForwardResult, NodeMessage, ProposalRejection,
+    ReadIndex, ReadIndexResult, ReadRequesterState,
 };
-use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
+use blockraft_types::{
+    GroupId, LogIndex, MembershipChange, MembershipChangeRefusal, NodeId, RemoteRequestId, Role, Term,
+};
 use bytes::Bytes;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-use crate::parts::PartKind;
+use crate::parts::MessagePartKind;
 use crate::pending_requests::PendingRequests;
 use crate::removal_fence::RemovalFence;
-use crate::response_time::ResponseTime;
+use crate::response_time::ResponseTimeEstimate;
 use crate::rollback_guard::RollbackGuard;
 
 /// Sends requests to the leader, and [responds](Self::take) to the requests of other nodes.
 pub struct PeerRequests<SM: StateMachine, G: AppendGate> {
-    pub(crate) shared: Arc<RequestsShared<SM, G>>,
+    pub(crate) shared: Arc<SharedPeerRequests<SM, G>>,
 }
 
-pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
+pub(crate) struct SharedPeerRequests<SM: StateMachine, G: AppendGate> {
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
     pub(crate) driver: DriverHandle<SM, G>,
@@ -48,14 +50,14 @@ pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
     pub(crate) forwards: PendingRequests<(u64, NodeId), ForwardResult>,
     pub(crate) read_indexes: PendingRequests<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: PendingRequests<(u64, NodeId), ChangeMembersResult>,
-    pub(crate) voter_changes: PendingRequests<(u64, NodeId), Option<ChangeRefusal>>,
+    pub(crate) voter_changes: PendingRequests<(u64, NodeId), Option<MembershipChangeRefusal>>,
     /// Limits the read indexes and membership changes being served for peers.
     pub(crate) serving: Arc<Semaphore>,
     /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.
     pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     counter: AtomicU64,
-    response_time: ResponseTime,
+    response_time: ResponseTimeEstimate,
     /// The requests for a read index that have timed out since the last response.
     timeouts: AtomicU32,
 }
@@ -66,7 +68,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// A forward waits for `request_timeout` at most.
     #[must_use]
     pub fn new(driver: DriverHandle<SM, G>, rollback_guard: Arc<RollbackGuard>, request_timeout: Duration) -> Self {
-        let shared = RequestsShared {
+        let shared = SharedPeerRequests {
             own: rollback_guard.own,
             group: rollback_guard.group,
             memberships: driver.memberships(),
@@ -81,7 +83,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             serving_forwards: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
             counter: AtomicU64::new(1),
-            response_time: ResponseTime::default(),
+            response_time: ResponseTimeEstimate::default(),
             timeouts: AtomicU32::new(0),
         };
         Self { shared: Arc::new(shared) }
@@ -104,7 +106,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Waits for the responses to accepted requests, for `time_limit` at most.
     pub async fn finish(&self, time_limit: Duration) {
         let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
-        let RequestsShared { serving, serving_forwards, .. } = &*self.shared;
+        let SharedPeerRequests { serving, serving_forwards, .. } = &*self.shared;
         let response = async { tokio::join!(serving.acquire_many(all), serving_forwards.acquire_many(all)) };
         let _responded_or_late = timeout(time_limit, response).await;
         serving.close();
@@ -112,7 +114,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 
     /// Whether this node issued the ticket since its last start.
-    pub(crate) fn asked(&self, ticket: RemoteTicket) -> bool {
+    pub(crate) fn asked(&self, ticket: RemoteRequestId) -> bool {
         let Peer { incarnation, boot, .. } = self.shared.own;
         ticket.incarnation == incarnation && ticket.boot == boot
     }
@@ -138,12 +140,13 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let ticket = self.ticket();
         let mut asked = shared.forwards.wait((ticket.counter, leader));
         let _held = shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.sent(ticket.counter, &commands));
-        let question = NodeMessage::Forward(Forward { group: shared.group, ticket, term, commands });
+        let question = NodeMessage::Forward(ForwardRequest { group: shared.group, ticket, term, commands });
         let parts = &shared.rollback_guard.parts;
-        if !node::encode_frame(&question).is_ok_and(|frame| parts.send(leader, PartKind::Forward, term, frame).is_ok())
+        if !node::encode_frame(&question)
+            .is_ok_and(|frame| parts.send(leader, MessagePartKind::Forward, term, frame).is_ok())
         {
             debug!(peer = leader.0, "node_message_dropped");
-            return Ok(ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) });
+            return Ok(ForwardResult::NotProposed { reason: ProposalRejection::NotLeader, leader: Some(leader) });
         }
         let response = tokio::select! {
             biased;
@@ -263,7 +266,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let leader = leader.filter(|leader| *leader != shared.own.node)?;
         let ticket = self.ticket();
         let mut permit = shared.changes.wait((ticket.counter, leader));
-        let question = ChangeMembers { group: shared.group, ticket, change: change.clone() };
+        let question = ChangeMembersRequest { group: shared.group, ticket, change: change.clone() };
         if !self.send(leader, &NodeMessage::ChangeMembers(question)) {
             return None;
         }
@@ -287,7 +290,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
         let frame = if is_running {
             let term = shared.driver.roles().borrow().term;
-            node::encode_with_state(question, RequesterState { term, applied: shared.driver.applied_index() })
+            node::encode_with_state(question, ReadRequesterState { term, applied: shared.driver.applied_index() })
         } else {
             node::encode(&NodeMessage::ReadIndex(question))
         };
@@ -335,9 +338,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         send_frame(self.shared.transport.as_ref(), to, node::encode(message))
     }
 
-    pub(crate) fn ticket(&self) -> RemoteTicket {
+    pub(crate) fn ticket(&self) -> RemoteRequestId {
         let Peer { incarnation, boot, .. } = self.shared.own;
-        RemoteTicket { incarnation, boot, counter: self.shared.counter.fetch_add(1, Ordering::Relaxed) }
+        RemoteRequestId { incarnation, boot, counter: self.shared.counter.fetch_add(1, Ordering::Relaxed) }
     }
 }
 
@@ -398,15 +401,16 @@ pub(crate) async fn begin_change<SM: StateMachine, G: AppendGate>(
     change: MembershipChange,
 ) -> ChangeMembersResult {
     match driver.change_membership(change).await {
-        Ok(ChangeOutcome::AlreadySo) => ChangeMembersResult::AlreadySo,
-        Ok(ChangeOutcome::Begun { position }) => ChangeMembersResult::Begun { position },
-        Err(ChangeError::Refused(refusal)) => ChangeMembersResult::Refused(refusal),
-        Err(ChangeError::Stopped) => ChangeMembersResult::Unknown,
+        Ok(MembershipChangeOutcome::AlreadySo) => ChangeMembersResult::AlreadySo,
+        Ok(MembershipChangeOutcome::Begun { position }) => ChangeMembersResult::Begun { position },
+        Err(MembershipChangeError::Refused(refusal)) => ChangeMembersResult::Refused(refusal),
+        Err(MembershipChangeError::Stopped) => ChangeMembersResult::Unknown,
     }
 }
 
 /// The outcome of a forward from or to a fenced node.
-pub(crate) const FENCED: ForwardResult = ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None };
+pub(crate) const FENCED: ForwardResult =
+    ForwardResult::NotProposed { reason: ProposalRejection::NotLeader, leader: None };
 
 /// How long a deposed leader may be silent before it counts as dead; longer where responses are measured to take
 /// longer. After a leader was killed, callers without a session wait for the election and for this time. A live leader

@@ -5,11 +5,11 @@ use core::time::Duration;
 
 /// A response time estimate. A slower response raises it at once; a faster response lowers it by an eighth at most.
 #[derive(Debug, Default)]
-pub(crate) struct ResponseTime {
+pub(crate) struct ResponseTimeEstimate {
     micros: AtomicU64,
 }
 
-impl ResponseTime {
+impl ResponseTimeEstimate {
     /// Records that a response took `time`.
     pub(crate) fn observe(&self, time: Duration) {
         let seen = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
@@ -30,11 +30,11 @@ const FADING: u64 = 8;
 mod tests {
     use core::time::Duration;
 
-    use super::ResponseTime;
+    use super::ResponseTimeEstimate;
 
     #[test]
     fn the_timeout_follows_slow_responses_at_once_and_fast_ones_slowly() {
-        let times = ResponseTime::default();
+        let times = ResponseTimeEstimate::default();
         assert_eq!(times.timeout(), Duration::ZERO);
         times.observe(Duration::from_millis(300));
         assert_eq!(times.timeout(), Duration::from_millis(600));

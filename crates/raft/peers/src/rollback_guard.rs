@@ -17,16 +17,16 @@ use blockraft_transport::{Incoming, Peer, Transport};
 use blockraft_types::frames::node::{self, HighWaterQuery, HighWaterReply, NodeMessage};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::frames::{FrameKind, frame};
-use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
-use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteTicket};
+use blockraft_types::message::{ElectionPhase, RequestVote, RequestVoteReply};
+use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteRequestId};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use crate::clone_detector::CloneDetector;
+use crate::clone_detector::ClonedMemberDetector;
 use crate::forwarded_bodies::ForwardedBodies;
-use crate::parts::{PART_BYTES, PartKind, PartTransfers};
+use crate::parts::{MessagePartKind, MultipartMessageTransfers, PART_BYTES};
 use crate::removal_fence::RemovalFence;
 
 /// Asks other members for their marks of this node, and responds to their requests.
@@ -35,13 +35,13 @@ pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
-    pub(crate) parts: PartTransfers,
+    pub(crate) parts: MultipartMessageTransfers,
     /// `None` sends every entry with its body.
     pub(crate) forwarded: Option<Arc<ForwardedBodies>>,
     pub(crate) fence: Arc<RemovalFence>,
     check: Mutex<RollbackCheck>,
     marks: Mutex<HighWaterMarks>,
-    starts: Arc<CloneDetector>,
+    starts: Arc<ClonedMemberDetector>,
 }
 
 impl RollbackGuard {
@@ -59,7 +59,7 @@ impl RollbackGuard {
     ) -> Self {
         let others = active_membership.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
-        let parts = PartTransfers::new(Arc::clone(&transport), group);
+        let parts = MultipartMessageTransfers::new(Arc::clone(&transport), group);
         let fence = Arc::new(RemovalFence::new(own.node, active_membership.clone(), &transport));
         let marks = Mutex::new(marks);
         Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
@@ -148,7 +148,7 @@ impl RollbackGuard {
     }
 
     /// Sends a node its high-water mark.
-    pub(crate) fn serve(&self, from: Peer, ticket: RemoteTicket) {
+    pub(crate) fn serve(&self, from: Peer, ticket: RemoteRequestId) {
         let HighWaterMark { term, voted_for, index } = self.marks.lock().recall(from);
         self.starts.asked(from);
         // If the reply is lost, the node asks again.
@@ -179,7 +179,7 @@ impl RollbackGuard {
 
     /// The processes of the other members that took part in consensus.
     #[must_use]
-    pub fn starts(&self) -> Arc<CloneDetector> {
+    pub fn starts(&self) -> Arc<ClonedMemberDetector> {
         Arc::clone(&self.starts)
     }
 
@@ -197,9 +197,9 @@ impl RollbackGuard {
         let _not_connected = node::encode(message).map(|frame| self.transport.send(to, frame));
     }
 
-    const fn ticket(&self) -> RemoteTicket {
+    const fn ticket(&self) -> RemoteRequestId {
         // Zero is unique to this request: the counters of all others begin at one.
-        RemoteTicket { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
+        RemoteRequestId { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
     }
 }
 
@@ -208,19 +208,19 @@ impl RollbackGuard {
 const fn is_pre_vote(message: &Message) -> bool {
     matches!(
         message,
-        Message::RequestVote(RequestVote { ballot: Ballot::PreVote, .. })
-            | Message::RequestVoteReply(RequestVoteReply { ballot: Ballot::PreVote, .. })
+        Message::RequestVote(RequestVote { ballot: ElectionPhase::PreVote, .. })
+            | Message::RequestVoteReply(RequestVoteReply { ballot: ElectionPhase::PreVote, .. })
     )
 }
 
 /// Sends consensus messages only to peers that have responded to the rollback check.
 #[derive(Debug)]
-pub struct GuardedOutbox {
+pub struct RollbackGuardedOutbox {
     rollback_guard: Arc<RollbackGuard>,
     outbox: TransportOutbox,
 }
 
-impl GuardedOutbox {
+impl RollbackGuardedOutbox {
     /// An outbox over the guard's transport.
     #[must_use]
     pub fn new(rollback_guard: Arc<RollbackGuard>) -> Self {
@@ -228,7 +228,7 @@ impl GuardedOutbox {
     }
 }
 
-impl Outbox for GuardedOutbox {
+impl Outbox for RollbackGuardedOutbox {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         if !self.rollback_guard.may_talk(to) {
             return SendOutcome::Dropped;
@@ -241,7 +241,7 @@ impl Outbox for GuardedOutbox {
         if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()
             && let Ok(frame) = raft::encode_frame(core::slice::from_ref(&whole))
         {
-            let sent = self.rollback_guard.parts.send(to, PartKind::Append, whole.message.term(), frame);
+            let sent = self.rollback_guard.parts.send(to, MessagePartKind::Append, whole.message.term(), frame);
             return sent.map_or(SendOutcome::Dropped, |()| SendOutcome::Queued);
         }
         self.outbox.send(to, group, whole.message, whole.bodies)

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use blockraft_driver::{AppendGate, FollowerReadState, ReadError, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::node::{
-    self, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
-    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, RequesterState,
+    self, ChangeMembersReply, ChangeMembersRequest, ChangeMembersResult, ForwardReply, ForwardRequest, ForwardResult,
+    NodeMessage, ProposalRejection, ReadIndex, ReadIndexReply, ReadIndexResult, ReadRequesterState,
 };
-use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
+use blockraft_types::{GroupId, MembershipChangeRefusal, NodeId, Position, RemoteRequestId, Term};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ use crate::removal_fence::RemovalFence;
 use crate::requests::{FENCED, PeerRequests, READ_INDEX_TIMEOUT, begin_change, send_frame};
 
 /// The work that a peer's message leaves to the caller of [`PeerRequests::take`].
-pub enum IncomingWork {
+pub enum IncomingPeerWork {
     /// Responds to a request. Run the future concurrently with reading further messages.
     Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
     /// Commands to propose.
@@ -34,7 +34,7 @@ pub enum IncomingWork {
     },
 }
 
-impl fmt::Debug for IncomingWork {
+impl fmt::Debug for IncomingPeerWork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Serve(_) => f.write_str("Serve"),
@@ -53,7 +53,7 @@ pub struct Forwarded {
     pub commands: Bytes,
     from: NodeId,
     group: GroupId,
-    ticket: RemoteTicket,
+    ticket: RemoteRequestId,
     transport: Arc<dyn Transport>,
     fence: Arc<RemovalFence>,
     received: Option<ReceivedBodyGuard>,
@@ -73,35 +73,36 @@ impl Forwarded {
 }
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    pub(crate) fn serve_forward(&self, from: NodeId, forward: Forward) -> Option<IncomingWork> {
-        let Forward { group, ticket, term, commands } = forward;
+    pub(crate) fn serve_forward(&self, from: NodeId, forward: ForwardRequest) -> Option<IncomingPeerWork> {
+        let ForwardRequest { group, ticket, term, commands } = forward;
         let fence = Arc::clone(self.removal_fence());
         if fence.is_up() {
             self.send(from, &NodeMessage::ForwardReply(ForwardReply { group, ticket, result: FENCED }));
             return None;
         }
-        let result = ForwardResult::NotProposed { reason: NotProposed::Overloaded, leader: None };
+        let result = ForwardResult::NotProposed { reason: ProposalRejection::Overloaded, leader: None };
         let refusal = NodeMessage::ForwardReply(ForwardReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving_forwards, from, &refusal)?;
         let transport = Arc::clone(&self.shared.transport);
         let received =
             self.shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.received(from, &commands));
         let forwarded = Forwarded { term, commands, from, group, ticket, transport, fence, received, _permit: permit };
-        Some(IncomingWork::Forward(forwarded))
+        Some(IncomingPeerWork::Forward(forwarded))
     }
 
     pub(crate) fn serve_read_index(
         &self,
         from: NodeId,
         question: ReadIndex,
-        state: Option<RequesterState>,
-    ) -> Option<IncomingWork> {
+        state: Option<ReadRequesterState>,
+    ) -> Option<IncomingPeerWork> {
         let ReadIndex { group, ticket } = question;
         let reply = move |result| NodeMessage::ReadIndexReply(ReadIndexReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving, from, &reply(ReadIndexResult::Overloaded))?;
-        let following = state.map(|RequesterState { term, applied }| FollowerReadState { node: from, term, applied });
+        let following =
+            state.map(|ReadRequesterState { term, applied }| FollowerReadState { node: from, term, applied });
         let requests = self.clone();
-        Some(IncomingWork::Serve(Box::pin(async move {
+        Some(IncomingPeerWork::Serve(Box::pin(async move {
             let mut confirmation = pin!(requests.driver().read_index_for(following));
             let mut confirmed = requests.response_within(from, READ_INDEX_TIMEOUT, &mut confirmation).await;
             if confirmed.is_none() {
@@ -124,14 +125,14 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         })))
     }
 
-    pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembers) -> Option<IncomingWork> {
-        let ChangeMembers { group, ticket, change } = question;
+    pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembersRequest) -> Option<IncomingPeerWork> {
+        let ChangeMembersRequest { group, ticket, change } = question;
         let reply = move |result| NodeMessage::ChangeMembersReply(ChangeMembersReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving, from, &reply(ChangeMembersResult::Unknown))?;
         let requests = self.clone();
-        Some(IncomingWork::Serve(Box::pin(async move {
+        Some(IncomingPeerWork::Serve(Box::pin(async move {
             let result = if requests.removal_fence().is_up() {
-                ChangeMembersResult::Refused(ChangeRefusal::NotLeader { leader: None })
+                ChangeMembersResult::Refused(MembershipChangeRefusal::NotLeader { leader: None })
             } else {
                 begin_change(requests.driver(), change).await
             };

@@ -7,19 +7,19 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_driver::change::ChangeError;
+use blockraft_driver::change::MembershipChangeError;
 use blockraft_driver::{ActiveMembership, AppendGate, MembershipStatus, StateMachine};
-use blockraft_types::{ChangeRefusal, LogIndex, Membership, NodeId};
+use blockraft_types::{LogIndex, Membership, MembershipChangeRefusal, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
-use crate::member_changes::{MembersError, MembersObstacle};
+use crate::member_changes::{MemberChangeBlocker, MemberChangeError};
 use crate::requests::PeerRequests;
 
 /// The voters that a caller asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum VoterGoal {
+pub enum RequestedVoters {
     /// Exactly these members vote, unless another call changes the voters first.
     Exactly(BTreeSet<NodeId>),
     /// This member votes, and the others stay as they are.
@@ -28,13 +28,13 @@ pub enum VoterGoal {
     Demote(NodeId),
 }
 
-impl VoterGoal {
+impl RequestedVoters {
     /// The voters of the configuration that should follow `current`. They must be members, which limits the size of a
     /// request.
-    fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, MembersError> {
+    fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, MemberChangeError> {
         let member = |node: NodeId| match current.incarnation(node) {
             Some(_) => Ok(node),
-            None => Err(MembersError::Refused(ChangeRefusal::NotAMember { node })),
+            None => Err(MemberChangeError::Refused(MembershipChangeRefusal::NotAMember { node })),
         };
         let voters = current.voters.keys().copied();
         match self {
@@ -48,10 +48,10 @@ impl VoterGoal {
 /// Why a voter change isn't known to have succeeded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum VotersError {
+pub enum VoterChangeError {
     /// The request is wrong, or the change isn't finished.
     #[error(transparent)]
-    Members(#[from] MembersError),
+    Members(#[from] MemberChangeError),
     /// Another call changed the voters first.
     #[error(
         "another call changed the voters to {:?} meanwhile: repeat this call only to override that change",
@@ -70,7 +70,7 @@ pub enum VotersError {
 ///
 /// The leader passes the request to [`PeerRequests::serve_voters`], and the response returns through
 /// [`PeerRequests::take_voters_response`].
-pub trait VoterLink {
+pub trait VoterChangeForwarder {
     /// Whether `node` is up. A change waits for a lagging learner as long as the learner is up.
     fn is_up(&self, node: NodeId) -> bool;
 
@@ -83,8 +83,12 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// index.
     ///
     /// # Errors
-    /// See [`VotersError`].
-    pub async fn change_voters(&self, goal: &VoterGoal, link: &(impl VoterLink + Sync)) -> Result<(), VotersError> {
+    /// See [`VoterChangeError`].
+    pub async fn change_voters(
+        &self,
+        goal: &RequestedVoters,
+        link: &(impl VoterChangeForwarder + Sync),
+    ) -> Result<(), VoterChangeError> {
         let mut memberships = self.driver().memberships();
         let within = self.shared.request_timeout;
         let first = memberships.borrow().membership.clone();
@@ -94,35 +98,37 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let mut begun_from = None;
         loop {
             let ActiveMembership { membership, index, membership_status } = memberships.borrow_and_update().clone();
-            let mut reason = MembersObstacle::UnderWay;
+            let mut reason = MemberChangeBlocker::UnderWay;
             if membership_status == MembershipStatus::Committed && !membership.is_joint() {
                 let voters = goal.voters(&membership)?;
                 if membership.voters.keys().eq(&voters) {
                     return Ok(());
                 }
-                if matches!(goal, VoterGoal::Exactly(_)) && membership.voters != first_voters {
-                    return Err(VotersError::Conflict { voters: membership.voters.into_keys().collect() });
+                if matches!(goal, RequestedVoters::Exactly(_)) && membership.voters != first_voters {
+                    return Err(VoterChangeError::Conflict { voters: membership.voters.into_keys().collect() });
                 }
                 // Another request could undo a change that followed this one.
                 if begun_from.is_some_and(|from| from != index) {
-                    return Err(VotersError::Overtaken);
+                    return Err(VoterChangeError::Overtaken);
                 }
                 match self.ask_for_voters(voters, index, link).await {
-                    AttemptOutcome::NoLeader => reason = MembersObstacle::NoLeader,
-                    AttemptOutcome::MaybeBegun => begun_from = Some(index),
-                    AttemptOutcome::Refused(refusal @ (ChangeRefusal::NoVoters | ChangeRefusal::NotAMember { .. })) => {
-                        return Err(MembersError::Refused(refusal).into());
+                    VoterChangeAttemptOutcome::NoLeader => reason = MemberChangeBlocker::NoLeader,
+                    VoterChangeAttemptOutcome::MaybeBegun => begun_from = Some(index),
+                    VoterChangeAttemptOutcome::Refused(
+                        refusal @ (MembershipChangeRefusal::NoVoters | MembershipChangeRefusal::NotAMember { .. }),
+                    ) => {
+                        return Err(MemberChangeError::Refused(refusal).into());
                     }
-                    AttemptOutcome::Refused(refusal) => {
-                        reason = MembersObstacle::Leader(refusal);
-                        if matches!(refusal, ChangeRefusal::NotCaughtUp { node, .. } if link.is_up(node)) {
+                    VoterChangeAttemptOutcome::Refused(refusal) => {
+                        reason = MemberChangeBlocker::Leader(refusal);
+                        if matches!(refusal, MembershipChangeRefusal::NotCaughtUp { node, .. } if link.is_up(node)) {
                             deadline = Instant::now() + within;
                         }
                     }
                 }
             }
             if Instant::now() >= deadline {
-                return Err(MembersError::NotYet { within, reason }.into());
+                return Err(MemberChangeError::NotYet { within, reason }.into());
             }
             let _changed_or_due = timeout(PAUSE, memberships.changed()).await;
         }
@@ -131,7 +137,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// The work of responding to a peer's request; `None` if too many requests are pending.
     ///
     /// `respond` gets the reason why this member refused, if it did.
-    pub fn serve_voters<F: FnOnce(Option<ChangeRefusal>) + Send>(
+    pub fn serve_voters<F: FnOnce(Option<MembershipChangeRefusal>) + Send>(
         &self,
         voters: BTreeSet<NodeId>,
         based_on: LogIndex,
@@ -148,7 +154,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 
     /// Passes the response of `from` to the call that sent `token`, if it still waits.
-    pub fn take_voters_response(&self, from: NodeId, token: u64, refusal: Option<ChangeRefusal>) {
+    pub fn take_voters_response(&self, from: NodeId, token: u64, refusal: Option<MembershipChangeRefusal>) {
         self.shared.voter_changes.settle(&(token, from), refusal);
     }
 
@@ -156,8 +162,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         &self,
         voters: BTreeSet<NodeId>,
         based_on: LogIndex,
-        link: &(impl VoterLink + Sync),
-    ) -> AttemptOutcome {
+        link: &(impl VoterChangeForwarder + Sync),
+    ) -> VoterChangeAttemptOutcome {
         let shared = &self.shared;
         let leader = self.driver().roles().borrow().leader;
         let response = match leader {
@@ -171,28 +177,28 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 link.send(leader, token, voters, based_on);
                 self.response_within(leader, RESPONSE_TIMEOUT, pending_request.response()).await.flatten()
             }
-            Some(_) | None => return AttemptOutcome::NoLeader,
+            Some(_) | None => return VoterChangeAttemptOutcome::NoLeader,
         };
-        response.flatten().map_or(AttemptOutcome::MaybeBegun, AttemptOutcome::Refused)
+        response.flatten().map_or(VoterChangeAttemptOutcome::MaybeBegun, VoterChangeAttemptOutcome::Refused)
     }
 
     /// The response of this member's driver, unless it has stopped.
     async fn begin_voter_change(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Option<VoterChangeResponse> {
         match self.driver().set_voters(voters, based_on).await {
             Ok(_) => Some(None),
-            Err(ChangeError::Refused(refusal)) => Some(Some(refusal)),
-            Err(ChangeError::Stopped) => None,
+            Err(MembershipChangeError::Refused(refusal)) => Some(Some(refusal)),
+            Err(MembershipChangeError::Stopped) => None,
         }
     }
 }
 
 /// Why the leader refused, if it did.
-type VoterChangeResponse = Option<ChangeRefusal>;
+type VoterChangeResponse = Option<MembershipChangeRefusal>;
 
-enum AttemptOutcome {
+enum VoterChangeAttemptOutcome {
     NoLeader,
     MaybeBegun,
-    Refused(ChangeRefusal),
+    Refused(MembershipChangeRefusal),
 }
 
 /// How long a leader may take to say whether it has begun a change.

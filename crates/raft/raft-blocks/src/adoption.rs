@@ -19,7 +19,7 @@ use cid::Cid;
 use futures::stream::{self, StreamExt};
 use tokio::task::yield_now;
 
-use crate::adoption::outcome::{Adopted, SkippedBlocks};
+use crate::adoption::outcome::{BlockAdoptionOutcome, SkippedBlocks};
 use crate::backend::is_refusal;
 use crate::block_app::BlockApp;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
@@ -29,36 +29,36 @@ use crate::fetch_protocol::BLOCK_BYTES_MAX;
 use crate::list::ListRules;
 use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::threads::stopped;
 
 pub(crate) async fn adopt<A: BlockApp>(
     node: &RaftNode<A>,
     listing: impl Iterator<Item = io::Result<Cid>> + Send,
-) -> Result<Adopted, BlockError> {
+) -> Result<BlockAdoptionOutcome, BlockError> {
     let skipped = SkippedBlocks::default();
-    let added = Adoption::begin(node, &skipped).await?.list_all(listing).await?;
+    let added = BlockAdoptionGuard::begin(node, &skipped).await?.list_all(listing).await?;
     if let Err(error) = node.until_blocks_are_replicated().await {
         let cause = node.read_stale(|app| read_error(app.cid_blocks())).await.ok().flatten();
         return Err(cause.map_or(BlockError::Raft(error), BlockError::Store));
     }
     let lost = node.wait_for(|app| completion(app.cid_blocks())).await??;
-    Ok(skipped.into_result(Adopted { added, lost })?)
+    Ok(skipped.into_result(BlockAdoptionOutcome { added, lost })?)
 }
 
 /// A running call of `adopt`, until it has added its blocks to the list.
-struct Adoption<'a, A: BlockApp> {
+struct BlockAdoptionGuard<'a, A: BlockApp> {
     node: &'a RaftNode<A>,
     /// Weak, so that a call that nobody polls doesn't keep the store of a stopped member open.
-    replica: Weak<Replica<CidBackend<A::Store>>>,
+    replica: Weak<BlockStoreReplica<CidBackend<A::Store>>>,
     adoptions: Arc<AtomicUsize>,
     skipped: &'a SkippedBlocks,
 }
 
 /// The status that a block in the store has in the replicated list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ListStatus {
+enum BlockListStatus {
     New,
     /// `BlockNode` holds it already, or it was deleted.
     Settled,
@@ -75,7 +75,7 @@ enum AdoptionScope {
     Multihash,
 }
 
-impl<'a, A: BlockApp> Adoption<'a, A> {
+impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
     async fn begin(node: &'a RaftNode<A>, skipped: &'a SkippedBlocks) -> Result<Self, BlockError> {
         let parts = |app: &A| {
             let blocks = app.cid_blocks();
@@ -87,13 +87,13 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// The result must not be kept across an `await`.
-    fn replica(&self) -> io::Result<Arc<Replica<CidBackend<A::Store>>>> {
+    fn replica(&self) -> io::Result<Arc<BlockStoreReplica<CidBackend<A::Store>>>> {
         self.replica.upgrade().ok_or_else(stopped)
     }
 
     async fn spawn<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Replica<CidBackend<A::Store>>) -> io::Result<T> + Send + 'static,
+        work: impl FnOnce(&BlockStoreReplica<CidBackend<A::Store>>) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let result = self.replica()?.spawn(work);
         result.await
@@ -112,7 +112,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
             added = in_entries(commands, |entry| self.list(cids_of(entry), start)).await?;
         }
         if self.skipped.is_empty() {
-            let finish = |replica: &Replica<CidBackend<A::Store>>| {
+            let finish = |replica: &BlockStoreReplica<CidBackend<A::Store>>| {
                 replica.change_record(|record| record.is_adopting &= replica.adoptions.load(Ordering::Relaxed) > 1)
             };
             self.spawn(finish).await?;
@@ -132,7 +132,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
         let check = |(cid, list_status)| async move {
-            if list_status == ListStatus::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
+            if list_status == BlockListStatus::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
         };
         let checks = stream::iter(new).map(check);
         let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
@@ -164,12 +164,12 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// The blocks that still have to be adopted, and the delete mark at which that was true.
-    async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, ListStatus)>), BlockError> {
+    async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, BlockListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
             let standings = cids.into_iter().map(|cid| Ok((cid, list_status(blocks, &cid, start)?)));
             let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
-            standings.retain(|(_, list_status)| *list_status != ListStatus::Settled);
+            standings.retain(|(_, list_status)| *list_status != BlockListStatus::Settled);
             Ok::<_, io::Error>((mark(blocks), standings))
         };
         Ok(self.node.read_blocking(select).await??)
@@ -195,8 +195,8 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
-    async fn present(&self, blocks: Vec<(Cid, ListStatus)>) -> io::Result<Vec<(Cid, AdoptionScope)>> {
-        let check = move |replica: &Replica<CidBackend<A::Store>>| {
+    async fn present(&self, blocks: Vec<(Cid, BlockListStatus)>) -> io::Result<Vec<(Cid, AdoptionScope)>> {
+        let check = move |replica: &BlockStoreReplica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
             let each = blocks.into_iter().zip(found);
             Ok(Vec::from_iter(each.map(|((cid, list_status), found)| check_present(replica, cid, list_status, found))))
@@ -206,7 +206,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 }
 
-impl<A: BlockApp> Drop for Adoption<'_, A> {
+impl<A: BlockApp> Drop for BlockAdoptionGuard<'_, A> {
     fn drop(&mut self) {
         self.adoptions.fetch_sub(1, Ordering::Relaxed);
     }
@@ -233,9 +233,9 @@ pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
     rules.holds.map(drop).ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, text))
 }
 
-fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<ListStatus> {
+fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<BlockListStatus> {
     if blocks.is_inline(cid) {
-        return Ok(ListStatus::Settled);
+        return Ok(BlockListStatus::Settled);
     }
     let key = key(cid);
     let tracker = blocks.0.tracker.read();
@@ -247,45 +247,46 @@ fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io:
     let is_deleted = !list.has(&key)? && list.rows.contains(KeySet::Deleted, &key)?;
     let is_overtaken = rules.recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(start, &key));
     if is_deleted || is_overtaken || is_raw && related.iter().any(|(_, holds)| holds.by_multihash) {
-        return Ok(ListStatus::Settled);
+        return Ok(BlockListStatus::Settled);
     }
     if related.iter().any(|(listed, holds)| holds.by_cid && (*listed == key || rules.ignores_codecs)) {
         let may_gain_cids = is_raw && rules.holds.is_some() && !rules.ignores_codecs;
-        return Ok(if may_gain_cids { ListStatus::HeldAsRaw } else { ListStatus::Settled });
+        return Ok(if may_gain_cids { BlockListStatus::HeldAsRaw } else { BlockListStatus::Settled });
     }
     let is_aliased = match list.first_alias(KeySet::Listed, &key)? {
         Some(_) => is_raw && rules.holds.is_none(),
         None => list.first_alias(KeySet::Deleted, &key)?.is_some(),
     };
-    Ok(if is_aliased { ListStatus::Aliased } else { ListStatus::New })
+    Ok(if is_aliased { BlockListStatus::Aliased } else { BlockListStatus::New })
 }
 
 /// `None` for a block that is settled after all.
 fn check_present<S: CidStore>(
-    replica: &Replica<CidBackend<S>>,
+    replica: &BlockStoreReplica<CidBackend<S>>,
     cid: Cid,
-    list_status: ListStatus,
+    list_status: BlockListStatus,
     found: io::Result<bool>,
 ) -> io::Result<Option<(Cid, AdoptionScope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
         // The file of a deleted block may have been removed since it was listed.
         let tracker = replica.tracker.read();
         let deletes = tracker.list().rules().recent_deletes.as_ref();
-        if list_status == ListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
+        if list_status == BlockListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid)))
+        {
             return Ok(None);
         }
         return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
     }
     let may_lack_codec = cid.codec() == RAW && !replica.tracker.read().list().rules().ignores_codecs;
-    if list_status == ListStatus::New && !may_lack_codec {
+    if list_status == BlockListStatus::New && !may_lack_codec {
         return Ok(Some((cid, AdoptionScope::Cid)));
     }
     let probe = replica.store.has_each([Cid::new_v1(UNUSED_CODEC, *cid.hash())].into_iter());
     let is_shared = replica.wait(core::pin::pin!(probe).next()).transpose().map_err(|error| about(&cid, &error))?;
     let scope = match (list_status, is_shared == Some(true)) {
-        (ListStatus::New | ListStatus::HeldAsRaw, true) => Some(AdoptionScope::Multihash),
-        (ListStatus::New | ListStatus::Aliased, false) => Some(AdoptionScope::Cid),
-        (ListStatus::Aliased, true) | (ListStatus::HeldAsRaw, false) | (ListStatus::Settled, _) => None,
+        (BlockListStatus::New | BlockListStatus::HeldAsRaw, true) => Some(AdoptionScope::Multihash),
+        (BlockListStatus::New | BlockListStatus::Aliased, false) => Some(AdoptionScope::Cid),
+        (BlockListStatus::Aliased, true) | (BlockListStatus::HeldAsRaw, false) | (BlockListStatus::Settled, _) => None,
     };
     Ok(scope.map(|scope| (cid, scope)))
 }

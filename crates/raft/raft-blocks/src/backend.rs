@@ -34,7 +34,7 @@ pub(crate) enum BlockEffect<Block> {
 pub(crate) type UnreadableBlocks = BTreeMap<usize, io::Error>;
 
 /// A user's store, with the types and formats of its API.
-pub(crate) trait Backend: Send + Sync + 'static {
+pub(crate) trait BlockStoreBackend: Send + Sync + 'static {
     type Id: Display + Send + Sync;
     type Block: Clone + Send + Sync + 'static;
     type Command: Clone + Serialize + DeserializeOwned + Send + 'static;
@@ -109,17 +109,17 @@ pub(crate) fn is_refusal(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::StorageFull
 }
 
-pub(crate) fn damaged<B: Backend>(key: &Key) -> io::Error {
+pub(crate) fn damaged<B: BlockStoreBackend>(key: &Key) -> io::Error {
     let advice = "start any member that is down; only if no member has it, put it again or delete it";
     let text = B::parse(key).map(|id| format!("block {id} is damaged or missing here: {advice}"));
     text.map_or_else(|error| error, |text| io::Error::new(io::ErrorKind::InvalidData, text))
 }
 
-pub(crate) fn block_of<B: Backend>(key: &Key, bytes: Bytes) -> io::Result<B::Block> {
+pub(crate) fn block_of<B: BlockStoreBackend>(key: &Key, bytes: Bytes) -> io::Result<B::Block> {
     B::verify(B::parse(key)?, bytes).ok_or_else(|| damaged::<B>(key))
 }
 
-pub(crate) fn parse_all<B: Backend>(keys: &[Key]) -> io::Result<Vec<B::Id>> {
+pub(crate) fn parse_all<B: BlockStoreBackend>(keys: &[Key]) -> io::Result<Vec<B::Id>> {
     keys.iter().map(B::parse).collect()
 }
 

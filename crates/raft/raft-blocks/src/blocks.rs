@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, PutOutcome};
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash, Page};
-use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{App, BlockRepairer, Database, ExternalData, LogIndex, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 
-use crate::backend::{Backend, BlockEffect, UnreadableBlocks, store_failed};
+use crate::backend::{BlockEffect, BlockStoreBackend, UnreadableBlocks, store_failed};
 use crate::command::{Command, parse_put};
 use crate::database::DatabaseHandle;
 use crate::key::Key;
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
 
 /// The [`App`] that replicates a [`BlockStore`]. For a store that is keyed by CID, use [`CidBlocks`](crate::CidBlocks).
@@ -41,7 +41,7 @@ impl Blocks {
     /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
-        Self(DatabaseHandle(Replica::volatile(store)))
+        Self(DatabaseHandle(BlockStoreReplica::volatile(store)))
     }
 
     /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
@@ -49,7 +49,7 @@ impl Blocks {
     /// An existing member can switch from [`new`](Self::new) at a restart.
     #[must_use]
     pub fn durable(store: Arc<dyn BlockStore>) -> Self {
-        Self(DatabaseHandle(Replica::durable(store)))
+        Self(DatabaseHandle(BlockStoreReplica::durable(store)))
     }
 
     /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
@@ -57,7 +57,7 @@ impl Blocks {
     /// # Errors
     /// The table failed, or holds other data.
     pub fn on_disk(store: Arc<dyn BlockStore>, table: impl Table) -> io::Result<Self> {
-        Ok(Self(DatabaseHandle(Replica::open(store, Arc::new(table))?)))
+        Ok(Self(DatabaseHandle(BlockStoreReplica::open(store, Arc::new(table))?)))
     }
 
     /// Reads and verifies this member's copy of a replicated block. It waits for the store, so call it in
@@ -178,7 +178,7 @@ impl App for Blocks {
         Some(ExternalData::new(self.0.external()))
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         Some(self.0.repairer())
     }
 
@@ -197,7 +197,7 @@ fn key(multihash: &Multihash) -> Key {
     Key::new(multihash.as_bytes())
 }
 
-impl Backend for Arc<dyn BlockStore> {
+impl BlockStoreBackend for Arc<dyn BlockStore> {
     type Id = Multihash;
     type Block = Block;
     type Command = Command;
@@ -283,7 +283,7 @@ impl Backend for Arc<dyn BlockStore> {
             if outcome == PutOutcome::Created {
                 continue;
             }
-            match Backend::get(self, *block.multihash()).await {
+            match BlockStoreBackend::get(self, *block.multihash()).await {
                 Ok(Some(_)) => {}
                 Ok(None) => damaged.push(block.clone()),
                 Err(error) => {

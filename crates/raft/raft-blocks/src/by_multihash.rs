@@ -110,7 +110,7 @@ impl CidStore for ByMultihash {
     }
 
     async fn has_any(&self) -> Option<bool> {
-        backend::Backend::has_any(&self.store).await
+        backend::BlockStoreBackend::has_any(&self.store).await
     }
 
     async fn owner(&self) -> StoreResult<Option<String>> {

@@ -8,7 +8,7 @@ use cid::Cid;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::adoption::adopt;
-use crate::adoption::outcome::Adopted;
+use crate::adoption::outcome::BlockAdoptionOutcome;
 use crate::block_app::BlockApp;
 use crate::cid_command::{CidCommand, RAW, cid_of};
 use crate::error::{BlockError, verified_put, within_limit};
@@ -72,7 +72,7 @@ pub trait BlockNode: sealed::Sealed {
     fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
-    ) -> impl Future<Output = Result<Adopted, BlockError>> + Send;
+    ) -> impl Future<Output = Result<BlockAdoptionOutcome, BlockError>> + Send;
 
     /// Makes the group identify blocks by their multihash alone, as Kubo does. This can't be undone, and may be repeated.
     ///
@@ -128,7 +128,7 @@ impl<A: BlockApp> BlockNode for RaftNode<A> {
     async fn adopt(
         &self,
         cids: impl IntoIterator<Item = io::Result<Cid>, IntoIter: Send> + Send,
-    ) -> Result<Adopted, BlockError> {
+    ) -> Result<BlockAdoptionOutcome, BlockError> {
         adopt(self, cids.into_iter()).await
     }
 

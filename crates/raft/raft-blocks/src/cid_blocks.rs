@@ -5,17 +5,17 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::CidStore;
-use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{App, BlockRepairer, Database, ExternalData, LogIndex, Snapshot, SnapshotReader};
 use blockraft_table::Table;
 use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
-use crate::backend::{Backend, BlockEffect, UnreadableBlocks, store_failed, with_causes};
+use crate::backend::{BlockEffect, BlockStoreBackend, UnreadableBlocks, store_failed, with_causes};
 use crate::cid_command::{Action, CidCommand, IDENTITY, parse_cid, parse_put, verify, verify_all, verify_each};
 use crate::database::DatabaseHandle;
 use crate::key::Key;
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
 
 /// The [`App`] that replicates a [`CidStore`]. [`BlockNode`](crate::BlockNode) has the calls of a member, and
@@ -44,14 +44,14 @@ impl<S: CidStore> CidBlocks<S> {
     /// # Errors
     /// The table failed, or holds other data.
     pub fn on_disk(store: S, table: impl Table) -> io::Result<Self> {
-        Ok(Self(DatabaseHandle(Replica::open(CidBackend(store), Arc::new(table))?)))
+        Ok(Self(DatabaseHandle(BlockStoreReplica::open(CidBackend(store), Arc::new(table))?)))
     }
 
     /// As [`on_disk`](Self::on_disk), with the list of CIDs in memory. Each compaction of the log writes the whole list to the
     /// member's directory.
     #[must_use]
     pub fn durable(store: S) -> Self {
-        Self(DatabaseHandle(Replica::durable(CidBackend(store))))
+        Self(DatabaseHandle(BlockStoreReplica::durable(CidBackend(store))))
     }
 
     /// Replicates a store that may lose its blocks, such as one in memory.
@@ -60,7 +60,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// [`durable`](Self::durable) can't become volatile.
     #[must_use]
     pub fn volatile(store: S) -> Self {
-        Self(DatabaseHandle(Replica::volatile(CidBackend(store))))
+        Self(DatabaseHandle(BlockStoreReplica::volatile(CidBackend(store))))
     }
 
     /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.
@@ -186,7 +186,7 @@ impl<S: CidStore> App for CidBlocks<S> {
         Some(ExternalData::new(self.0.external()))
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         Some(self.0.repairer())
     }
 
@@ -229,14 +229,14 @@ impl<S: CidStore> CidBackend<S> {
 
     /// Reads the copies that the store has already. This must precede their put: many stores skip the put of a key that they
     /// have, even if a power cut has torn its bytes, and a write buffer would hide that afterwards.
-    async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> CopyInspection {
+    async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> BlockCopyInspection {
         let is_damaged = |cid: Cid| async move {
             let may_be_present = self.0.has(&cid).await.unwrap_or(true);
             Ok(may_be_present && self.get(cid).await?.is_none())
         };
         let checks = stream::iter(blocks).map(|(cid, _)| is_damaged(*cid));
         let results: Vec<io::Result<bool>> = checks.buffered(CALLS_MAX).collect().await;
-        let mut inspection = CopyInspection::default();
+        let mut inspection = BlockCopyInspection::default();
         for (index, result) in results.into_iter().enumerate() {
             match result {
                 Ok(false) => {}
@@ -261,12 +261,12 @@ impl<S: CidStore> CidBackend<S> {
 
 /// The store's copies that aren't known to be intact, by their index in a batch.
 #[derive(Default)]
-struct CopyInspection {
+struct BlockCopyInspection {
     damaged: Vec<usize>,
     unreadable: UnreadableBlocks,
 }
 
-impl<S: CidStore> Backend for CidBackend<S> {
+impl<S: CidStore> BlockStoreBackend for CidBackend<S> {
     type Id = Cid;
     type Block = (Cid, Bytes);
     type Command = CidCommand<S>;
@@ -347,8 +347,8 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn put_logged(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        let CopyInspection { damaged, unreadable } =
-            if S::PUTS_REPLACE_DAMAGED_COPIES { CopyInspection::default() } else { self.inspect(blocks).await };
+        let BlockCopyInspection { damaged, unreadable } =
+            if S::PUTS_REPLACE_DAMAGED_COPIES { BlockCopyInspection::default() } else { self.inspect(blocks).await };
         self.replace(blocks, damaged.into_iter().chain(unreadable.into_keys())).await
     }
 
@@ -359,7 +359,7 @@ impl<S: CidStore> Backend for CidBackend<S> {
             return Ok(before.unreadable);
         }
         // The put may have replaced the unreadable copies, or the errors may be over. The next attempt deletes wrong bytes.
-        let CopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
+        let BlockCopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
         unreadable.extend(damaged.into_iter().map(|index| (index, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)
     }

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use blockraft_raft::internal::BackgroundSync;
 use blockraft_raft::{Database, RequestTable};
 
-use crate::backend::Backend;
-use crate::replica::{Replica, needs_restart};
+use crate::backend::BlockStoreBackend;
+use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::map::RowRange;
 
-pub(crate) struct DatabaseHandle<B: Backend>(pub(crate) Arc<Replica<B>>);
+pub(crate) struct DatabaseHandle<B: BlockStoreBackend>(pub(crate) Arc<BlockStoreReplica<B>>);
 
-impl<B: Backend> DatabaseHandle<B> {
+impl<B: BlockStoreBackend> DatabaseHandle<B> {
     pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
         self.is_database.store(true, Ordering::Relaxed);
         let has_table = self.tracker.read().list().rows.has_table();
@@ -21,21 +21,21 @@ impl<B: Backend> DatabaseHandle<B> {
     }
 }
 
-impl<B: Backend> core::ops::Deref for DatabaseHandle<B> {
-    type Target = Arc<Replica<B>>;
+impl<B: BlockStoreBackend> core::ops::Deref for DatabaseHandle<B> {
+    type Target = Arc<BlockStoreReplica<B>>;
 
     fn deref(&self) -> &Self::Target {
         &self.0
     }
 }
 
-impl<B: Backend> Drop for DatabaseHandle<B> {
+impl<B: BlockStoreBackend> Drop for DatabaseHandle<B> {
     fn drop(&mut self) {
         self.0.close();
     }
 }
 
-impl<B: Backend> Database for DatabaseHandle<B> {
+impl<B: BlockStoreBackend> Database for DatabaseHandle<B> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         let tracker = self.tracker.read();
         let position = tracker.list().rows.position();
@@ -56,14 +56,14 @@ impl<B: Backend> Database for DatabaseHandle<B> {
 
     fn sync(&mut self) -> io::Result<()> {
         self.tracker.write().seal()?;
-        self.offload(Replica::flush)
+        self.offload(BlockStoreReplica::flush)
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {
         let sealed = self.tracker.write().seal();
         let replica = Arc::clone(&self.0);
         Some(Box::new(move || {
-            sealed.and_then(|()| replica.offload(Replica::flush)).map(|()| true).map_err(needs_restart)
+            sealed.and_then(|()| replica.offload(BlockStoreReplica::flush)).map(|()| true).map_err(needs_restart)
         }))
     }
 
@@ -76,7 +76,7 @@ impl<B: Backend> Database for DatabaseHandle<B> {
     }
 }
 
-impl<B: Backend> RequestTable for DatabaseHandle<B> {
+impl<B: BlockStoreBackend> RequestTable for DatabaseHandle<B> {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
         let records = self.tracker.read().list().rows.all_pairs(RowRange::Requests)?;
         let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));

@@ -5,10 +5,10 @@
 use blockraft_raft::EncodedCommand;
 use bytes::Bytes;
 
-use crate::backend::{Backend, BlockEffect};
-use crate::replica::Replica;
+use crate::backend::{BlockEffect, BlockStoreBackend};
+use crate::replica::BlockStoreReplica;
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// `None` if a command or a block is invalid.
     pub(crate) fn decode(&self, encoded: impl Iterator<Item = EncodedCommand>) -> Option<Vec<B::Command>> {
         // A `None` in this list is a placeholder for the next put.

@@ -5,48 +5,48 @@ use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 
 use blockraft_raft::{
-    Attachment, EncodedCommand, ExternalCommands, ExternalStore, NewMember, OriginalCommand, Peers, Repairer, Snapshot,
-    SnapshotPurpose, StoreFuture, StoreReport,
+    BlockRepairer, EncodedCommand, ExternalCommands, ExternalStore, NewMemberInfo, OriginalCommand, Peers, Snapshot,
+    SnapshotPurpose, StoreAttachment, StoreFuture, StoreReport,
 };
 use bytes::Bytes;
 
-use crate::backend::Backend;
-use crate::replica::{Replica, needs_restart};
-use crate::rows::space::SpaceGauge;
+use crate::backend::BlockStoreBackend;
+use crate::replica::{BlockStoreReplica, needs_restart};
+use crate::rows::space::TableSpaceGauge;
 use crate::task::{StoreTask, finish};
 use crate::volume;
 
-pub(crate) struct ExternalBlocks<B: Backend> {
-    replica: Weak<Replica<B>>,
+pub(crate) struct ExternalBlocks<B: BlockStoreBackend> {
+    replica: Weak<BlockStoreReplica<B>>,
     list_failure: Arc<OnceLock<blockraft_raft::Error>>,
-    gauge: Arc<SpaceGauge>,
+    gauge: Arc<TableSpaceGauge>,
 }
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn external(self: &Arc<Self>) -> Arc<ExternalBlocks<B>> {
         let list_failure = Arc::clone(&self.tracker.read().list().rows.failure);
         let gauge = Arc::clone(&self.tracker.read().list().rows.gauge);
         Arc::new(ExternalBlocks { replica: Arc::downgrade(self), list_failure, gauge })
     }
 
-    pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
+    pub(crate) fn repairer(self: &Arc<Self>) -> BlockRepairer {
         let store: Arc<dyn ExternalStore> = self.external();
         store.into()
     }
 }
 
-impl<B: Backend> ExternalBlocks<B> {
-    pub(crate) fn replica(&self) -> io::Result<Arc<Replica<B>>> {
+impl<B: BlockStoreBackend> ExternalBlocks<B> {
+    pub(crate) fn replica(&self) -> io::Result<Arc<BlockStoreReplica<B>>> {
         self.replica.upgrade().ok_or_else(|| io::Error::other("the application has dropped its block store"))
     }
 }
 
-impl<B: Backend> ExternalStore for ExternalBlocks<B> {
-    fn refusal_reason(&self, member: &NewMember) -> io::Result<Option<String>> {
+impl<B: BlockStoreBackend> ExternalStore for ExternalBlocks<B> {
+    fn refusal_reason(&self, member: &NewMemberInfo) -> io::Result<Option<String>> {
         self.replica()?.refusal_reason(member)
     }
 
-    fn attach(&self, member: Attachment) -> io::Result<()> {
+    fn attach(&self, member: StoreAttachment) -> io::Result<()> {
         self.replica()?.attach(member)
     }
 
@@ -106,7 +106,7 @@ impl<B: Backend> ExternalStore for ExternalBlocks<B> {
     }
 
     fn accept(&self) -> io::Result<()> {
-        self.replica()?.offload(Replica::claim)
+        self.replica()?.offload(BlockStoreReplica::claim)
     }
 
     fn stop(&self) {
@@ -123,7 +123,7 @@ impl<B: Backend> ExternalStore for ExternalBlocks<B> {
     }
 }
 
-impl<B: Backend> ExternalCommands<B::Command> for ExternalBlocks<B> {
+impl<B: BlockStoreBackend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     fn adds_blocks(&self, command: &B::Command) -> bool {
         B::adds_blocks(command)
     }

@@ -12,15 +12,15 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::backend::{Backend, is_refusal};
+use crate::backend::{BlockStoreBackend, is_refusal};
 use crate::key::{Key, Raw};
-use crate::replica::Replica;
-use crate::tracker::{AbsenceVerdict, REPAIR_KEYS_MAX};
+use crate::replica::BlockStoreReplica;
+use crate::tracker::{BlockAbsenceVerdict, REPAIR_KEYS_MAX};
 
 /// The result of a read of this member's own copy.
-pub(crate) enum LocalRead<Block> {
+pub(crate) enum LocalBlockRead<Block> {
     Block(Block),
-    Nothing(AbsenceVerdict),
+    Nothing(BlockAbsenceVerdict),
     /// The store didn't respond in time.
     Hanging,
 }
@@ -31,7 +31,7 @@ pub(crate) struct FetchResponse<Block> {
     pub(crate) covered: usize,
     /// The verified blocks in the response.
     pub(crate) blocks: Vec<(Key, Block)>,
-    absences: Vec<(Key, AbsenceVerdict)>,
+    absences: Vec<(Key, BlockAbsenceVerdict)>,
 }
 
 /// The result of storing the blocks of a response.
@@ -39,7 +39,7 @@ pub(crate) struct FetchResponse<Block> {
 pub(crate) struct FetchOutcome {
     pub(crate) covered: usize,
     pub(crate) stored: usize,
-    pub(crate) absences: Vec<(Key, AbsenceVerdict)>,
+    pub(crate) absences: Vec<(Key, BlockAbsenceVerdict)>,
     /// Blocks that arrived intact, but that the store can't read back or mustn't get yet. Another peer's copy wouldn't help.
     pub(crate) unstored: Vec<Key>,
     pub(crate) is_store_full: bool,
@@ -49,7 +49,7 @@ pub(crate) fn request(keys: &[Key]) -> io::Result<Vec<u8>> {
     postcard::to_vec(keys).map_err(io::Error::other)
 }
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
         let start = Instant::now();
         let mut blocks = Vec::new();
@@ -59,10 +59,10 @@ impl<B: Backend> Replica<B> {
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
             let mut block = None;
             match self.find(key) {
-                LocalRead::Block(found) => block = Some(B::bytes(&found).clone()),
-                LocalRead::Nothing(AbsenceVerdict::Confirmed) => denied.push(blocks.len()),
-                LocalRead::Nothing(AbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
-                LocalRead::Nothing(AbsenceVerdict::Unknown) | LocalRead::Hanging => {}
+                LocalBlockRead::Block(found) => block = Some(B::bytes(&found).clone()),
+                LocalBlockRead::Nothing(BlockAbsenceVerdict::Confirmed) => denied.push(blocks.len()),
+                LocalBlockRead::Nothing(BlockAbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
+                LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown) | LocalBlockRead::Hanging => {}
             }
             let length = block.as_ref().map_or(0, Bytes::len);
             if length > BLOCK_BYTES_MAX {
@@ -88,19 +88,19 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Reads and verifies this member's copy.
-    pub(crate) fn find(&self, key: &Key) -> LocalRead<B::Block> {
+    pub(crate) fn find(&self, key: &Key) -> LocalBlockRead<B::Block> {
         let mark = self.tracker.read().read_mark();
         match self.wait_for_read(self.lookup(key)) {
-            Some(Ok(Some(block))) => LocalRead::Block(block),
+            Some(Ok(Some(block))) => LocalBlockRead::Block(block),
             Some(Ok(None)) => {
                 let absence = self.tracker.read().absence(key, mark);
-                let is_doubtful = absence == AbsenceVerdict::Confirmed && !self.still_has_label();
-                LocalRead::Nothing(if is_doubtful { AbsenceVerdict::Unknown } else { absence })
+                let is_doubtful = absence == BlockAbsenceVerdict::Confirmed && !self.still_has_label();
+                LocalBlockRead::Nothing(if is_doubtful { BlockAbsenceVerdict::Unknown } else { absence })
             }
-            Some(Err(_)) => LocalRead::Nothing(AbsenceVerdict::Unknown),
+            Some(Err(_)) => LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown),
             None => {
                 self.note_hanging_read(key);
-                LocalRead::Hanging
+                LocalBlockRead::Hanging
             }
         }
     }
@@ -112,9 +112,9 @@ impl<B: Backend> Replica<B> {
         let mut absences = Vec::new();
         for (index, key) in keys.iter().enumerate() {
             if unconfirmed.contains(&index) {
-                absences.push((key.clone(), AbsenceVerdict::Unconfirmed));
+                absences.push((key.clone(), BlockAbsenceVerdict::Unconfirmed));
             } else if denied.contains(&index) {
-                absences.push((key.clone(), AbsenceVerdict::Confirmed));
+                absences.push((key.clone(), BlockAbsenceVerdict::Confirmed));
             }
         }
         let covered = found.len().min(keys.len());

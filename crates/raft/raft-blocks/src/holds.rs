@@ -9,7 +9,7 @@ use crate::key::Key;
 /// Who holds a block. See [`BlocksWithState::holders`](crate::BlocksWithState::holders).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Holders {
+pub struct BlockHolders {
     /// The [`StateLogic`](crate::StateLogic) has put or held the block, and hasn't deleted it since.
     pub logic: bool,
     /// [`BlockNode`](crate::BlockNode) or a [`CidCommand`](crate::CidCommand) has put or adopted it, and hasn't deleted it since.

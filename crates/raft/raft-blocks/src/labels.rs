@@ -3,18 +3,18 @@
 use core::sync::atomic::Ordering;
 use std::io;
 
-use blockraft_raft::{Attachment, NewMember};
+use blockraft_raft::{NewMemberInfo, StoreAttachment};
 use tracing::{info, warn};
 
-use crate::backend::{Backend, is_refusal, parse_all};
+use crate::backend::{BlockStoreBackend, is_refusal, parse_all};
 use crate::key::Key;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// The reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
-    pub(crate) fn refusal_reason(&self, member: &NewMember) -> io::Result<Option<String>> {
+    pub(crate) fn refusal_reason(&self, member: &NewMemberInfo) -> io::Result<Option<String>> {
         if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
             return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
         }
@@ -25,7 +25,7 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Refuses the store of another group, unless a new directory takes it over.
-    pub(crate) fn attach(&self, member: Attachment) -> io::Result<()> {
+    pub(crate) fn attach(&self, member: StoreAttachment) -> io::Result<()> {
         let saved = OwnershipRecord::decode(member.saved_record.as_deref())?;
         let label = if self.is_durable { self.wait(self.store.owner())? } else { None };
         let foreign = label.as_deref().filter(|label| is_foreign(label, &member.group));

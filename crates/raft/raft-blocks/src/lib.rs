@@ -147,7 +147,7 @@ pub use blockraft_blocks::{Block, BlockStore, CidStore, HashCode, MemoryStore, M
 pub use bytes::Bytes;
 pub use cid::Cid;
 
-pub use adoption::outcome::{Adopted, PartialAdoption};
+pub use adoption::outcome::{BlockAdoptionOutcome, PartialAdoption};
 pub use blocks::Blocks;
 pub use blockstore_adapter::BlockstoreAdapter;
 pub use by_multihash::ByMultihash;
@@ -156,6 +156,6 @@ pub use cid_blocks::CidBlocks;
 pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use command::Command;
 pub use error::BlockError;
-pub use holds::Holders;
+pub use holds::BlockHolders;
 pub use state::calls::StateNode;
 pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateReply, Transaction};

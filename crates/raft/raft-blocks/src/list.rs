@@ -14,11 +14,11 @@ use crate::holds::HoldRules;
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
 use crate::rows::map::RowRange;
-use crate::rows::{BEYOND, KeyPage, KeySet, Rows};
+use crate::rows::{BEYOND, BufferedRowTable, KeyPage, KeySet};
 
 pub(crate) struct BlockList {
     /// Also has the sets that describe this member's copies, since they must be saved together with the list.
-    pub(crate) rows: Rows,
+    pub(crate) rows: BufferedRowTable,
     rules: ListRules,
     has_unsealed_rules: bool,
     /// The CID prefixes (the bytes before the multihash) of the keys that were listed or deleted since the start.
@@ -27,11 +27,11 @@ pub(crate) struct BlockList {
     /// Whether any hold was ever recorded. Lets a group without a `StateLogic` skip the lookups of hold records.
     has_had_holds: bool,
     /// The frozen views by number.
-    views: BTreeMap<u64, ListView>,
+    views: BTreeMap<u64, BlockListView>,
     next_view: u64,
 }
 
-struct ListView {
+struct BlockListView {
     needs_blocks: bool,
     has_replaced_entries: bool,
     has_replaced_holds: bool,
@@ -78,7 +78,7 @@ impl ListRules {
 }
 
 impl BlockList {
-    pub(crate) fn new(rows: Rows) -> Self {
+    pub(crate) fn new(rows: BufferedRowTable) -> Self {
         Self {
             rows,
             rules: ListRules::default(),
@@ -191,8 +191,10 @@ impl BlockList {
     /// Freezes the list at no cost, and returns the number of the view.
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.next_view += 1;
-        self.views
-            .insert(self.next_view, ListView { needs_blocks, has_replaced_entries: false, has_replaced_holds: false });
+        self.views.insert(
+            self.next_view,
+            BlockListView { needs_blocks, has_replaced_entries: false, has_replaced_holds: false },
+        );
         self.next_view
     }
 

@@ -10,12 +10,12 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::backend::{Backend, block_of, damaged, parse_all};
+use crate::backend::{BlockStoreBackend, block_of, damaged, parse_all};
 use crate::key::Key;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::tracker::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Reads and verifies this member's copy. A listed block without an intact copy is queued for repair.
     pub(crate) async fn lookup(&self, key: &Key) -> io::Result<Option<B::Block>> {
         if let Some(block) = self.tracker.read().pending_block(key) {

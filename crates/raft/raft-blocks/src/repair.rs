@@ -17,14 +17,14 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::backend::{Backend, PAGE_KEYS, damaged, parse_all};
-use crate::fetch_protocol::{LocalRead, request};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS, damaged, parse_all};
+use crate::fetch_protocol::{LocalBlockRead, request};
 use crate::key::Key;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
-use crate::tracker::AbsenceVerdict;
+use crate::tracker::BlockAbsenceVerdict;
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Looks for a page of blocks in the store without reading them.
     pub(crate) fn check_page(&self) -> io::Result<()> {
         let page = self.tracker.write().begin_check()?;
@@ -41,7 +41,7 @@ impl<B: Backend> Replica<B> {
             if let Some(key) = keys.first() {
                 self.note_hanging_read(key);
             }
-            return Ok(keys.into_iter().map(|key| (key, Some(AbsenceVerdict::Unknown))).collect());
+            return Ok(keys.into_iter().map(|key| (key, Some(BlockAbsenceVerdict::Unknown))).collect());
         };
         let mut stored = stored.unwrap_or_default().into_iter();
         let (present, absent): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|_| stored.next().unwrap_or(true));
@@ -56,36 +56,36 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Verifies the store's own copies. Returns the keys that are still missing, each with this member's
-    /// `AbsenceVerdict`.
-    fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, AbsenceVerdict>> {
+    /// `BlockAbsenceVerdict`.
+    fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, BlockAbsenceVerdict>> {
         let mut missing = BTreeMap::new();
         let mut is_hanging = false;
         for key in keys {
             if !self.tracker.read().is_missing(&key)? {
                 continue;
             }
-            let found = if is_hanging { LocalRead::Hanging } else { self.verify_copy(&key)? };
-            is_hanging = matches!(found, LocalRead::Hanging);
+            let found = if is_hanging { LocalBlockRead::Hanging } else { self.verify_copy(&key)? };
+            is_hanging = matches!(found, LocalBlockRead::Hanging);
             match found {
-                LocalRead::Block(_) => {}
-                LocalRead::Nothing(absence) => drop(missing.insert(key, absence)),
-                LocalRead::Hanging => drop(missing.insert(key, AbsenceVerdict::Unknown)),
+                LocalBlockRead::Block(_) => {}
+                LocalBlockRead::Nothing(absence) => drop(missing.insert(key, absence)),
+                LocalBlockRead::Hanging => drop(missing.insert(key, BlockAbsenceVerdict::Unknown)),
             }
         }
         self.tracker.write().limit_rows(false).map(|()| missing)
     }
 
-    fn verify_copy(&self, key: &Key) -> io::Result<LocalRead<B::Block>> {
+    fn verify_copy(&self, key: &Key) -> io::Result<LocalBlockRead<B::Block>> {
         // If a concurrent delete invalidates the first read, read again under the write lock, which excludes deletes.
         let mut writing = None;
         loop {
             let mark = self.tracker.read().read_mark();
             let found = self.find(key);
-            if !matches!(found, LocalRead::Block(_)) || self.tracker.write().verified(key, mark)? {
+            if !matches!(found, LocalBlockRead::Block(_)) || self.tracker.write().verified(key, mark)? {
                 return Ok(found);
             }
             if writing.is_some() {
-                return Ok(LocalRead::Nothing(AbsenceVerdict::Unknown));
+                return Ok(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown));
             }
             writing = Some(self.writes.lock());
         }
@@ -93,18 +93,18 @@ impl<B: Backend> Replica<B> {
 }
 
 /// Missing blocks, each with this member's verdict on its absence; `None` until it has tried to read its own copy.
-type MissingBlocks = BTreeMap<Key, Option<AbsenceVerdict>>;
+type MissingBlocks = BTreeMap<Key, Option<BlockAbsenceVerdict>>;
 
 /// The repairs of one task.
-pub(crate) struct RepairBatch<B: Backend> {
-    replica: Arc<Replica<B>>,
+pub(crate) struct RepairBatch<B: BlockStoreBackend> {
+    replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
     /// The number of blocks fetched since the last time that none was missing; `None` while none is missing.
     fetched: Mutex<Option<usize>>,
 }
 
-impl<B: Backend> RepairBatch<B> {
-    pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
+impl<B: BlockStoreBackend> RepairBatch<B> {
+    pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
         Self { replica, peers, fetched: Mutex::default() }
     }
 
@@ -127,7 +127,7 @@ impl<B: Backend> RepairBatch<B> {
             stored = self.fetch(missing, inquiry).await?;
         }
         if stored > 0 || self.replica.tracker.read().must_flush() {
-            self.replica.spawn(Replica::flush).await?;
+            self.replica.spawn(BlockStoreReplica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
             // The peers may have applied a delete of the block already.
@@ -147,7 +147,7 @@ impl<B: Backend> RepairBatch<B> {
     async fn fetch(&self, missing: MissingBlocks, inquiry: u64) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
-        let mut absences = BTreeMap::<(Key, NodeId), AbsenceVerdict>::new();
+        let mut absences = BTreeMap::<(Key, NodeId), BlockAbsenceVerdict>::new();
         let mut unstored = BTreeSet::new();
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
@@ -171,10 +171,10 @@ impl<B: Backend> RepairBatch<B> {
         let read_late = self.replica.spawn(|replica| replica.verify_own(unread)).await?;
         let others = self.peers.others();
         for (key, own) in missing {
-            let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(AbsenceVerdict::Unknown);
+            let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(BlockAbsenceVerdict::Unknown);
             let said_by =
-                |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(AbsenceVerdict::Unknown);
-            let absence = others.iter().map(said_by).fold(own, AbsenceVerdict::min);
+                |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(BlockAbsenceVerdict::Unknown);
+            let absence = others.iter().map(said_by).fold(own, BlockAbsenceVerdict::min);
             self.replica.tracker.write().conclude(&key, absence, inquiry)?;
         }
         Ok(total)

@@ -11,19 +11,19 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use blockraft_raft::{Attachment, NodeId};
+use blockraft_raft::{NodeId, StoreAttachment};
 use blockraft_table::Table;
 use parking_lot::{FairMutex, Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use crate::backend::{Backend, PAGE_KEYS, is_refusal};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS, is_refusal};
 use crate::key::Key;
-use crate::rows::{KeyPage, KeySet, Rows};
+use crate::rows::{BufferedRowTable, KeyPage, KeySet};
 use crate::thread_pool::StoreThreads;
 use crate::tracker::BlockTracker;
 
-pub(crate) struct Replica<B: Backend> {
+pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
@@ -40,7 +40,7 @@ pub(crate) struct Replica<B: Backend> {
     pub(crate) recording: RwLock<()>,
     /// The member that this replica is attached to. `None` if the state machine is called directly, or through a
     /// wrapper that forwards neither hook.
-    pub(crate) member: OnceLock<Attachment>,
+    pub(crate) member: OnceLock<StoreAttachment>,
     pub(crate) runtime: Option<Handle>,
     pub(crate) threads: Arc<StoreThreads>,
     /// The first failed write or flush of a durable store. A later flush could report success for lost data.
@@ -53,7 +53,7 @@ pub(crate) struct Replica<B: Backend> {
     pub(crate) adoptions: Arc<AtomicUsize>,
 }
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// A replica whose store loses its blocks at a restart.
     pub(crate) fn volatile(store: B) -> Arc<Self> {
         Self::with_tracker(store, false, BlockTracker::new(false))
@@ -65,7 +65,7 @@ impl<B: Backend> Replica<B> {
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {
-        Ok(Self::with_tracker(store, true, BlockTracker::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
+        Ok(Self::with_tracker(store, true, BlockTracker::load(BufferedRowTable::open(table, B::SNAPSHOT_FORMAT)?)?))
     }
 
     fn with_tracker(store: B, is_durable: bool, tracker: BlockTracker<B>) -> Arc<Self> {

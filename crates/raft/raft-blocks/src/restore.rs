@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use blockraft_raft::SnapshotReader;
 
-use crate::backend::{Backend, BlockEffect, PAGE_KEYS};
+use crate::backend::{BlockEffect, BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValue, scan};
@@ -18,7 +18,7 @@ use crate::snapshot::sections::SnapshotSections;
 use crate::snapshot::{SnapshotFormat, entries, holds};
 use crate::tracker::BlockTracker;
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let (sections, mut start) = SnapshotSections::<B>::read(&mut snapshot)?;
         if start == entries::START {
@@ -187,7 +187,10 @@ impl<B: Backend> Replica<B> {
 }
 
 /// Reads valid keys in ascending order.
-fn read_keys<B: Backend>(snapshot: &mut SnapshotReader<'_>, count: u64) -> impl Iterator<Item = io::Result<Key>> {
+fn read_keys<B: BlockStoreBackend>(
+    snapshot: &mut SnapshotReader<'_>,
+    count: u64,
+) -> impl Iterator<Item = io::Result<Key>> {
     let mut last = None;
     (0..count).map(move |_| {
         let key: Key = snapshot.item()?;

@@ -37,7 +37,7 @@ use crate::failure::list_failed;
 use crate::key::Key;
 use crate::rows::gaps::{RowGaps, behind};
 use crate::rows::map::{RowRange, TEMPORARY};
-use crate::rows::space::{SpaceGauge, UnsavedSize};
+use crate::rows::space::{TableSpaceGauge, UnsavedChangesSize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum KeySet {
@@ -98,14 +98,14 @@ struct TableHeader {
     position: Option<Vec<u8>>,
 }
 
-pub(crate) struct Rows {
+pub(crate) struct BufferedRowTable {
     /// Read it through [`table`](Self::table). `None` for rows in memory, and once they are closed.
     table: Option<Arc<dyn Table>>,
     /// Stays set after [`close`](Self::close), or the member would mistake its unsaved rows for a state that needs no
     /// sync.
     has_table: bool,
     gaps: RowGaps,
-    pub(crate) gauge: Arc<SpaceGauge>,
+    pub(crate) gauge: Arc<TableSpaceGauge>,
     /// About the bytes of the rows that were changed since the last measurement of the volume.
     unmeasured_bytes: usize,
     kind: u8,
@@ -122,7 +122,7 @@ pub(crate) struct Rows {
     pub(crate) failure: Arc<OnceLock<blockraft_raft::Error>>,
 }
 
-impl Default for Rows {
+impl Default for BufferedRowTable {
     fn default() -> Self {
         Self {
             table: None,
@@ -143,14 +143,14 @@ impl Default for Rows {
 }
 
 /// The layers that a flush writes. It doesn't keep the table open, since the flush of the store before it may hang.
-pub(crate) struct SealedRows {
+pub(crate) struct FrozenRowLayers {
     layers: Vec<Arc<WriteBuffer>>,
     pending_writes: Vec<(Key, Option<Bytes>)>,
     /// Whether the table gets the header of version 2.
     pub(crate) is_extended: bool,
 }
 
-impl SealedRows {
+impl FrozenRowLayers {
     /// Adds a pending block to the table, or removes it.
     pub(crate) fn set_pending(&mut self, key: &Key, block: Option<Bytes>) {
         self.pending_writes.push((key.clone(), block));
@@ -193,7 +193,7 @@ impl SealedRows {
     }
 }
 
-impl Rows {
+impl BufferedRowTable {
     pub(crate) fn open(table: Arc<dyn Table>, kind: u8) -> io::Result<Self> {
         let mut rows = Self { kind, ..Self::default() };
         let invalid = |text| io::Error::new(io::ErrorKind::InvalidData, text);
@@ -338,11 +338,11 @@ impl Rows {
 
     /// Decides whether the state may grow, from the last measurement.
     pub(crate) fn check_space(&self) {
-        let add = |sum: UnsavedSize, layer: UnsavedSize| UnsavedSize {
+        let add = |sum: UnsavedChangesSize, layer: UnsavedChangesSize| UnsavedChangesSize {
             rows: sum.rows + layer.rows,
             bytes: sum.bytes + layer.bytes,
         };
-        self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedSize::default(), add));
+        self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedChangesSize::default(), add));
     }
 
     /// Returns a closure that measures the volume, and needs no lock. Call [`check_space`](Self::check_space)
@@ -384,13 +384,13 @@ impl Rows {
     }
 
     /// `None` if no layer is sealed.
-    pub(crate) fn sealed_rows(&self) -> Option<SealedRows> {
+    pub(crate) fn sealed_rows(&self) -> Option<FrozenRowLayers> {
         let is_extended = self.sealed.last()?.header.version == EXTENDED_VERSION;
-        Some(SealedRows { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
+        Some(FrozenRowLayers { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
     }
 
     /// Returns a closure that makes sealed rows durable, and needs no lock. Call [`forget`](Self::forget) afterwards.
-    pub(crate) fn writer(&self) -> impl FnOnce(&SealedRows) -> io::Result<()> + use<> {
+    pub(crate) fn writer(&self) -> impl FnOnce(&FrozenRowLayers) -> io::Result<()> + use<> {
         let failure = Arc::clone(&self.failure);
         let rows = Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() };
         move |sealed| {
@@ -398,7 +398,7 @@ impl Rows {
             let batch = sealed.batch()?;
             let bytes: usize = batch.changes.iter().map(bytes_of).sum();
             rows.gauge.measure(table);
-            if rows.gauge.needs_steps(UnsavedSize { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
+            if rows.gauge.needs_steps(UnsavedChangesSize { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
                 rows.checked(journal::begin(table, &HEADER, batch.changes).and_then(|()| journal::finish(table)))?;
             } else {
                 rows.checked(table.write(batch))?;
@@ -410,7 +410,7 @@ impl Rows {
     }
 
     /// Drops the layers that the table now has.
-    pub(crate) fn forget(&mut self, written: &SealedRows) {
+    pub(crate) fn forget(&mut self, written: &FrozenRowLayers) {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
         // There are no more gaps than unsaved rows.
         self.gaps = RowGaps::default();
@@ -447,9 +447,9 @@ fn bytes_of(change: &Change) -> usize {
 }
 
 impl WriteBuffer {
-    fn size(&self) -> UnsavedSize {
+    fn size(&self) -> UnsavedChangesSize {
         let keys = self.rows() - self.records.len();
-        UnsavedSize { rows: self.rows() as u64, bytes: (keys * ROW_BYTES + self.record_bytes) as u64 }
+        UnsavedChangesSize { rows: self.rows() as u64, bytes: (keys * ROW_BYTES + self.record_bytes) as u64 }
     }
 
     fn rows(&self) -> usize {

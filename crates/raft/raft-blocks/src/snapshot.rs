@@ -23,15 +23,15 @@ use std::sync::Arc;
 
 use blockraft_raft::{Snapshot, SnapshotPurpose};
 
-use crate::backend::{Backend, PAGE_KEYS};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
 use crate::list::ListRules;
-use crate::replica::{Replica, paged};
+use crate::replica::{BlockStoreReplica, paged};
 use crate::rows::KeySet;
 use crate::rows::records::scan;
 use crate::snapshot::sections::SnapshotSections;
 
-/// The kinds of snapshot, each as its offset from [`Backend::SNAPSHOT_FORMAT`].
+/// The kinds of snapshot, each as its offset from [`BlockStoreBackend::SNAPSHOT_FORMAT`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SnapshotFormat {
     Full = 0,
@@ -41,19 +41,19 @@ pub(crate) enum SnapshotFormat {
 }
 
 impl SnapshotFormat {
-    pub(crate) fn of<B: Backend>(number: u8) -> Option<Self> {
+    pub(crate) fn of<B: BlockStoreBackend>(number: u8) -> Option<Self> {
         [Self::Full, Self::Local, Self::List, Self::LocalWithMissing].into_iter().find(|it| it.number::<B>() == number)
     }
 
-    const fn number<B: Backend>(self) -> u8 {
+    const fn number<B: BlockStoreBackend>(self) -> u8 {
         B::SNAPSHOT_FORMAT + self as u8
     }
 }
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// With `lost`, the snapshot omits and counts the blocks that no member has. Otherwise they fail it.
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
-        let frozen = FrozenList::new(self, true);
+        let frozen = FrozenBlockList::new(self, true);
         let replica = Arc::clone(self);
         self.snapshot_until_closed(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
@@ -69,7 +69,7 @@ impl<B: Backend> Replica<B> {
             SnapshotPurpose::Backup(lost) => Some(self.snapshot(Some(lost))),
             SnapshotPurpose::BackupWithoutBlocks if self.is_durable => Some(self.backup_without_blocks()),
             SnapshotPurpose::CatchUp if self.is_durable => {
-                let frozen = FrozenList::new(self, false);
+                let frozen = FrozenBlockList::new(self, false);
                 Some(Snapshot::of_bytes(move |out| frozen.write_keys(SnapshotFormat::List, Vec::new(), out)))
             }
             _ => None,
@@ -79,7 +79,7 @@ impl<B: Backend> Replica<B> {
     /// A snapshot of the list that, together with a copy of the store, makes a complete backup. It contains only the
     /// blocks that a full store hasn't accepted.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
-        let frozen = FrozenList::new(self, false);
+        let frozen = FrozenBlockList::new(self, false);
         let tracker = self.tracker.read();
         let mark = tracker.pending_mark();
         let health = tracker.report().health;
@@ -106,7 +106,7 @@ impl<B: Backend> Replica<B> {
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
         let is_in_memory = !self.tracker.read().list().rows.has_table();
-        let frozen = (self.is_durable && is_in_memory).then(|| FrozenList::new(self, false))?;
+        let frozen = (self.is_durable && is_in_memory).then(|| FrozenBlockList::new(self, false))?;
         let mark = self.tracker.read().pending_mark();
         // A removal or a repair may run concurrently with this call. Whatever it takes out of these sets is flushed
         // below.
@@ -130,15 +130,15 @@ fn write_set(keys: Vec<Key>, out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// The list as it was when a snapshot was taken.
-struct FrozenList<B: Backend> {
-    replica: Arc<Replica<B>>,
+struct FrozenBlockList<B: BlockStoreBackend> {
+    replica: Arc<BlockStoreReplica<B>>,
     view: u64,
     count: u64,
     rules: ListRules,
 }
 
-impl<B: Backend> FrozenList<B> {
-    fn new(replica: &Arc<Replica<B>>, needs_blocks: bool) -> Self {
+impl<B: BlockStoreBackend> FrozenBlockList<B> {
+    fn new(replica: &Arc<BlockStoreReplica<B>>, needs_blocks: bool) -> Self {
         let mut tracker = replica.tracker.write();
         let view = tracker.freeze(needs_blocks);
         Self {
@@ -213,7 +213,7 @@ impl<B: Backend> FrozenList<B> {
     }
 }
 
-impl<B: Backend> Drop for FrozenList<B> {
+impl<B: BlockStoreBackend> Drop for FrozenBlockList<B> {
     fn drop(&mut self) {
         self.replica.tracker.write().release(self.view);
         self.replica.wake.notify_one();

@@ -10,19 +10,19 @@ use core::marker::PhantomData;
 use std::io;
 
 use blockraft_blocks::CidStore;
-use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, SnapshotReader};
+use blockraft_raft::{App, BlockRepairer, Database, ExternalData, LogIndex, Snapshot, SnapshotReader};
 use cid::Cid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::command::Content;
 pub use self::command::{StateCommand, StateReply};
-use self::dry_run::DryRun;
+use self::dry_run::DryRunState;
 pub use self::transaction::{AttachedBlock, State, Transaction};
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::verify_all;
-use crate::holds::{Holder, Holders};
+use crate::holds::{BlockHolders, Holder};
 use crate::replica::needs_restart;
 
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
@@ -131,13 +131,13 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     ///
     /// `None` until the group records holders, which it does from the first write after no member can be running release 0.7.0.
     #[must_use]
-    pub fn holders(&self, cid: &Cid) -> Option<Holders> {
+    pub fn holders(&self, cid: &Cid) -> Option<BlockHolders> {
         let tracker = self.blocks.0.tracker.read();
         let list = tracker.list();
         // If the list can't be read, the member discards this result, and stops.
         let is_held = |holder| list.is_held(&key(cid), holder).ok();
         list.rules().holds?;
-        Some(Holders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
+        Some(BlockHolders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
     }
 
     /// Whether `command` would enlarge the state. A command whose dry run isn't possible counts as enlarging it.
@@ -145,7 +145,7 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
         let Content::Own(own) = &command.0 else { return false };
         let copy = postcard::to_vec(&own.command).ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
         let Some(copy) = copy else { return true };
-        let dry_run = DryRun::over(&self.blocks);
+        let dry_run = DryRunState::over(&self.blocks);
         let mut transaction = Transaction::over(&dry_run, index);
         L::apply(&mut transaction, copy, Vec::new());
         transaction.finish().is_err() || dry_run.has_grown()
@@ -216,7 +216,7 @@ impl<L: StateLogic, S: CidStore> App for BlocksWithState<L, S> {
         Some(data.with_growth_check(Self::grows))
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         self.blocks.repairer()
     }
 

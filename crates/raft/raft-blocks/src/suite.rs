@@ -38,13 +38,13 @@ use thiserror::Error;
 /// Checks all rules, each on a new store.
 ///
 /// # Errors
-/// The first [`Violation`].
+/// The first [`StoreContractViolation`].
 ///
 /// # Panics
 /// If the store does.
-pub async fn run(mut factory: impl StoreFactory) -> Result<(), Violation> {
+pub async fn run(mut factory: impl StoreFactory) -> Result<(), StoreContractViolation> {
     let factory = &mut factory;
-    let name = |rule| move |found| Violation { rule, found };
+    let name = |rule| move |found| StoreContractViolation { rule, found };
     rules::round_trip(factory).await.map_err(name("a block is present from its put until its delete"))?;
     rules::batches(factory).await.map_err(name("a batch affects all its blocks, and no others"))?;
     rules::empty_batches(factory).await.map_err(name("a batch may be empty"))?;
@@ -75,7 +75,7 @@ pub async fn run(mut factory: impl StoreFactory) -> Result<(), Violation> {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the store breaks the rule \"{rule}\": {found}")]
 #[non_exhaustive]
-pub struct Violation {
+pub struct StoreContractViolation {
     /// The rule that was checked.
     pub rule: &'static str,
     /// The observed behaviour.

@@ -10,20 +10,20 @@ use futures::{FutureExt, StreamExt};
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
-use crate::backend::{Backend, is_refusal};
+use crate::backend::{BlockStoreBackend, is_refusal};
 use crate::repair::RepairBatch;
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
 use crate::tracker::StoreJob;
 
-pub(crate) struct StoreTask<B: Backend> {
-    replica: Arc<Replica<B>>,
+pub(crate) struct StoreTask<B: BlockStoreBackend> {
+    replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
     repairs: RepairBatch<B>,
 }
 
-impl<B: Backend> StoreTask<B> {
-    pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
+impl<B: BlockStoreBackend> StoreTask<B> {
+    pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
         replica.tracker.write().set_has_task(true);
         Self { repairs: RepairBatch::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
     }
@@ -85,20 +85,20 @@ impl<B: Backend> StoreTask<B> {
                 let mark = replica.tracker.read().pending_mark();
                 return replica.spawn(move |replica| replica.store_pending(mark)).await;
             }
-            StoreJob::Remove => replica.spawn(Replica::remove_some).await?,
-            StoreJob::Flush => replica.spawn(Replica::flush).await?,
+            StoreJob::Remove => replica.spawn(BlockStoreReplica::remove_some).await?,
+            StoreJob::Flush => replica.spawn(BlockStoreReplica::flush).await?,
             StoreJob::Save => return Ok(save(replica, &self.peers).await),
-            StoreJob::Identify => return Ok(is_recorded(replica.spawn(Replica::identify).await)),
+            StoreJob::Identify => return Ok(is_recorded(replica.spawn(BlockStoreReplica::identify).await)),
             StoreJob::CatchUp => {
                 self.peers.caught_up().await;
                 replica.tracker.write().caught_up();
             }
-            StoreJob::Check => replica.spawn(Replica::check_page).await?,
+            StoreJob::Check => replica.spawn(BlockStoreReplica::check_page).await?,
             StoreJob::Join => {
                 let joined = replica.spawn(|replica| replica.change_record(|record| record.is_joining = false));
                 return Ok(is_recorded(joined.await));
             }
-            StoreJob::Claim => return Ok(is_recorded(replica.spawn(Replica::claim).await)),
+            StoreJob::Claim => return Ok(is_recorded(replica.spawn(BlockStoreReplica::claim).await)),
             StoreJob::Relay => self.repairs.relay().await?,
             StoreJob::Retry => {
                 self.warn_of_missing_blocks();
@@ -121,7 +121,7 @@ impl<B: Backend> StoreTask<B> {
     }
 }
 
-impl<B: Backend> Drop for StoreTask<B> {
+impl<B: BlockStoreBackend> Drop for StoreTask<B> {
     fn drop(&mut self) {
         self.replica.tracker.write().set_has_task(false);
         self.replica.requests.lock().clear();
@@ -129,7 +129,7 @@ impl<B: Backend> Drop for StoreTask<B> {
 }
 
 /// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the pending blocks.
-pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
+pub(crate) async fn finish<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) {
     if replica.tracker.read().list().rows.count(KeySet::Deleted) > 0 {
         if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
             replica.tracker.write().caught_up();
@@ -138,14 +138,14 @@ pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peer
             save(&replica, &peers).await;
         }
         // The first call also waits for a removal that the task has left running.
-        while replica.spawn(Replica::remove_some).await.is_ok() && replica.tracker.read().is_removal_due() {}
+        while replica.spawn(BlockStoreReplica::remove_some).await.is_ok() && replica.tracker.read().is_removal_due() {}
     }
     if replica.tracker.read().has_stale_rows() {
         save(&replica, &peers).await;
     }
 }
 
-async fn save<B: Backend>(replica: &Replica<B>, peers: &Peers) -> bool {
+async fn save<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>, peers: &Peers) -> bool {
     let save = replica.tracker.write().begin_save();
     match peers.save_state().await {
         Ok(true) => {

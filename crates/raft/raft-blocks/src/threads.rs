@@ -22,29 +22,29 @@ use tokio::sync::oneshot;
 use tokio::task::{block_in_place, unconstrained, yield_now};
 use tracing::warn;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::parking::ParkingTicket;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::thread_pool::RunningThreadGuard;
 
 /// A replica for another thread. The fields are dropped in order, so the store is released before the count of running
 /// threads is decremented.
-struct WorkerReplica<B: Backend> {
-    replica: Arc<Replica<B>>,
+struct WorkerReplica<B: BlockStoreBackend> {
+    replica: Arc<BlockStoreReplica<B>>,
     _counted: RunningThreadGuard,
 }
 
-impl<B: Backend> WorkerReplica<B> {
-    fn new(replica: &Arc<Replica<B>>) -> Self {
+impl<B: BlockStoreBackend> WorkerReplica<B> {
+    fn new(replica: &Arc<BlockStoreReplica<B>>) -> Self {
         Self { replica: Arc::clone(replica), _counted: RunningThreadGuard::new(&replica.threads) }
     }
 
-    fn run<T>(self, work: impl FnOnce(&Replica<B>) -> T) -> T {
+    fn run<T>(self, work: impl FnOnce(&BlockStoreReplica<B>) -> T) -> T {
         work(&self.replica)
     }
 }
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Blocks until a call of the store has finished.
     pub(crate) fn wait<T>(&self, call: impl Future<Output = T>) -> T {
         let _context = self.runtime.as_ref().map(Handle::enter);

@@ -30,7 +30,7 @@ use std::io;
 use blockraft_raft::StoreReport;
 
 pub(crate) use self::queue::{REPAIR_KEYS_MAX, RepairWaiter};
-pub(crate) use self::repairs::AbsenceVerdict;
+pub(crate) use self::repairs::BlockAbsenceVerdict;
 #[cfg(test)]
 pub(crate) use self::saving::backpressure;
 pub(crate) use self::state::BlockTracker;
@@ -40,26 +40,26 @@ pub(crate) use self::state::schedule::StoreJob;
 use self::queue::RepairQueue;
 use self::state::ownership::StoreOwnership;
 use self::state::pending_writes::PendingWrites;
-use self::state::removals::Removals;
+use self::state::removals::PendingBlockRemovals;
 use self::state::{RestorePhase, StartupPhase, StoreError, UnflushedWrites};
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::key::Key;
 use crate::list::BlockList;
-use crate::rows::{KeySet, Rows};
+use crate::rows::{BufferedRowTable, KeySet};
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// The rows, for the parts of the saved state that don't concern the member's copies.
-    pub(crate) const fn rows_mut(&mut self) -> &mut Rows {
+    pub(crate) const fn rows_mut(&mut self) -> &mut BufferedRowTable {
         &mut self.list.rows
     }
 
     /// Creates a tracker with an empty list in memory.
     pub(crate) fn new(is_durable: bool) -> Self {
-        Self::with_list(BlockList::new(Rows::default()), is_durable)
+        Self::with_list(BlockList::new(BufferedRowTable::default()), is_durable)
     }
 
     /// Creates a tracker with the list and the pending blocks that are saved in `rows`.
-    pub(crate) fn load(rows: Rows) -> io::Result<Self> {
+    pub(crate) fn load(rows: BufferedRowTable) -> io::Result<Self> {
         let mut list = BlockList::new(rows);
         list.load()?;
         let mut tracker = Self::with_list(list, true);
@@ -77,7 +77,7 @@ impl<B: Backend> BlockTracker<B> {
             ownership: StoreOwnership::default(),
             pending_writes: PendingWrites::new(),
             unflushed: UnflushedWrites::default(),
-            removals: Removals::new(),
+            removals: PendingBlockRemovals::new(),
             queue: RepairQueue::new(),
             schedule: None,
             inquiry: 0,

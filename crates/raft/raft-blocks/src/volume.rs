@@ -8,11 +8,11 @@ use blockraft_raft::Peers;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::backend::Backend;
-use crate::replica::{Replica, needs_restart};
+use crate::backend::BlockStoreBackend;
+use crate::replica::{BlockStoreReplica, needs_restart};
 
 /// Returns only if the state can't be saved.
-pub(crate) async fn watch<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> io::Error {
+pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> io::Error {
     let gauge = Arc::clone(&replica.tracker.read().list().rows.gauge);
     if !gauge.is_known() {
         return core::future::pending().await;
@@ -44,7 +44,7 @@ pub(crate) async fn watch<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers
 }
 
 /// Returns whether there are unsaved rows.
-fn measure<B: Backend>(replica: &Replica<B>) -> bool {
+fn measure<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>) -> bool {
     let measure = replica.tracker.read().list().rows.measurer();
     measure();
     let tracker = replica.tracker.read();

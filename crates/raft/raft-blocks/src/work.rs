@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use tracing::{info, warn};
 
-use crate::backend::{Backend, PAGE_KEYS, is_refusal, parse_all};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS, is_refusal, parse_all};
 use crate::key::Key;
-use crate::replica::{Replica, needs_restart};
+use crate::replica::{BlockStoreReplica, needs_restart};
 
-impl<B: Backend> Replica<B> {
+impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Returns whether each command changed the list.
     pub(crate) fn apply(self: &Arc<Self>, commands: impl Iterator<Item = B::Command>) -> io::Result<Vec<bool>> {
         let commands = Vec::from_iter(commands);
@@ -45,7 +45,8 @@ impl<B: Backend> Replica<B> {
             self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(u64::MAX)))?;
         } else if self.tracker.read().has_backlog() {
             self.offload(|replica| {
-                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreOutcome::Batch {}
+                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreJobOutcome::Batch {
+                }
                 Ok(())
             })?;
         }
@@ -73,16 +74,16 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {
-                StoreOutcome::Batch => {}
-                StoreOutcome::Nothing => return Ok(true),
-                StoreOutcome::Refused => return Ok(false),
+                StoreJobOutcome::Batch => {}
+                StoreJobOutcome::Nothing => return Ok(true),
+                StoreJobOutcome::Refused => return Ok(false),
             }
         }
     }
 
-    fn store_batch(&self, mark: u64) -> io::Result<StoreOutcome> {
+    fn store_batch(&self, mark: u64) -> io::Result<StoreJobOutcome> {
         let _writing = self.writes.lock();
-        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreOutcome::Nothing) };
+        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreJobOutcome::Nothing) };
         match self.write(self.store.put_logged(&batch.blocks), true) {
             Ok(()) => {
                 let mut tracker = self.tracker.write();
@@ -92,14 +93,14 @@ impl<B: Backend> Replica<B> {
                 if tracker.is_flush_due() {
                     self.wake.notify_one();
                 }
-                Ok(StoreOutcome::Batch)
+                Ok(StoreJobOutcome::Batch)
             }
             Err(error) if is_refusal(&error) => {
                 if self.tracker.write().refused(&batch, &error) {
                     warn!(%error, "block_store_full");
                     self.wake.notify_one();
                 }
-                Ok(StoreOutcome::Refused)
+                Ok(StoreJobOutcome::Refused)
             }
             Err(error) => Err(error),
         }
@@ -165,7 +166,7 @@ impl<B: Backend> Replica<B> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum StoreOutcome {
+enum StoreJobOutcome {
     Batch,
     Nothing,
     Refused,

@@ -1,12 +1,12 @@
 //! Attaches an observer that turns a member's measurements into metrics.
 
-use blockraft_raft::{App, Error, Measurement, RaftNode};
+use blockraft_raft::{App, Error, MemberMeasurement, RaftNode};
 use parking_lot::Mutex;
 
-use crate::registry::Registry;
+use crate::registry::MetricsRegistry;
 use crate::requests::RequestMetrics;
 use crate::status::StatusMetrics;
-use crate::stops::StopMetrics;
+use crate::stops::MemberStopMetrics;
 
 /// Reports the metrics of `node` from now on. Install the recorder first: without one, nothing is recorded.
 ///
@@ -27,22 +27,22 @@ pub fn connect<A: App>(node: &RaftNode<A>) -> Result<(), Error> {
 /// # Errors
 /// As [`connect`].
 pub fn connect_with_labels<A: App>(node: &RaftNode<A>, labels: &[(&str, &str)]) -> Result<(), Error> {
-    let registry = Registry::new(labels);
+    let registry = MetricsRegistry::new(labels);
     let help = "Time to apply one batch of log entries to the state machine.";
     let apply = registry.histogram("blockraft_apply_seconds", help, &[]);
     let help = "Duration of a stage of a write. The stage log_write is one synced write to the Raft log.";
     let log_sync = registry.histogram("blockraft_put_stage_seconds", help, &[("stage", "log_write")]);
     let snapshot = registry.histogram("blockraft_snapshot_seconds", "Time to write a snapshot file.", &[]);
     let requests = RequestMetrics::new(registry.clone());
-    let stops = StopMetrics::new(registry.clone());
+    let stops = MemberStopMetrics::new(registry.clone());
     let status = Mutex::new(StatusMetrics::new(registry, node.stats().node_id));
     node.observe(move |measurement| match measurement {
-        Measurement::Status(now) => status.lock().record(now),
-        Measurement::Request { kind, outcome, time, .. } => requests.record(kind, outcome, time),
-        Measurement::Apply(time) => apply.record(time),
-        Measurement::LogSync(time) => log_sync.record(time),
-        Measurement::Snapshot(time) => snapshot.record(time),
-        Measurement::Stop(reason) => stops.record(reason),
+        MemberMeasurement::Status(now) => status.lock().record(now),
+        MemberMeasurement::Request { kind, outcome, time, .. } => requests.record(kind, outcome, time),
+        MemberMeasurement::Apply(time) => apply.record(time),
+        MemberMeasurement::LogSync(time) => log_sync.record(time),
+        MemberMeasurement::Snapshot(time) => snapshot.record(time),
+        MemberMeasurement::Stop(reason) => stops.record(reason),
         _ => {}
     })
 }

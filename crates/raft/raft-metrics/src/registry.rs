@@ -8,11 +8,11 @@ use metrics::{
 };
 
 #[derive(Clone)]
-pub(crate) struct Registry {
+pub(crate) struct MetricsRegistry {
     common: Vec<Label>,
 }
 
-impl Registry {
+impl MetricsRegistry {
     pub(crate) fn new(labels: &[(&str, &str)]) -> Self {
         Self { common: labels.iter().map(label).collect() }
     }

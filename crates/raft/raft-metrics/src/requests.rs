@@ -5,16 +5,16 @@ use core::time::Duration;
 use blockraft_raft::{ErrorKind, RequestKind, RequestOutcome};
 use metrics::{Counter, Histogram};
 
-use crate::registry::{Registry, snake_case};
+use crate::registry::{MetricsRegistry, snake_case};
 
 pub(crate) struct RequestMetrics {
-    registry: Registry,
+    registry: MetricsRegistry,
     counters: Vec<((RequestKind, RequestOutcome), Counter)>,
     times: [(RequestKind, Histogram); 2],
 }
 
 impl RequestMetrics {
-    pub(crate) fn new(registry: Registry) -> Self {
+    pub(crate) fn new(registry: MetricsRegistry) -> Self {
         let counters = COMMON.map(|(kind, outcome)| ((kind, outcome), counter(&registry, kind, outcome))).into();
         let help = "Time until a request returned or was cancelled.";
         let times = [RequestKind::Write, RequestKind::Read]
@@ -33,7 +33,7 @@ impl RequestMetrics {
     }
 }
 
-fn counter(registry: &Registry, kind: RequestKind, outcome: RequestOutcome) -> Counter {
+fn counter(registry: &MetricsRegistry, kind: RequestKind, outcome: RequestOutcome) -> Counter {
     let outcome = if let RequestOutcome::Error(error) = outcome { snake_case(&error) } else { snake_case(&outcome) };
     let help = "Writes and linearizable reads that were called on this node, by outcome.";
     registry.counter("blockraft_requests_total", help, &[("kind", &snake_case(&kind)), ("outcome", &outcome)])

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use blockraft_raft::{MemberStatus, NodeId, Role, Term};
 use metrics::{Counter, Gauge};
 
-use crate::registry::Registry;
+use crate::registry::MetricsRegistry;
 use crate::store::StoreMetrics;
 
 pub(crate) struct StatusMetrics {
-    registry: Registry,
+    registry: MetricsRegistry,
     info: Gauge,
     roles: [(Role, Gauge); 5],
     gauges: [(StatusValueFn, Gauge); 6],
@@ -36,7 +36,7 @@ struct PeerMetrics {
 type StatusValueFn = fn(&MemberStatus) -> u64;
 
 impl StatusMetrics {
-    pub(crate) fn new(registry: Registry, node: NodeId) -> Self {
+    pub(crate) fn new(registry: MetricsRegistry, node: NodeId) -> Self {
         let help = "Always 1. The labels give the blockraft version and the node ID.";
         let labels = [("release", env!("CARGO_PKG_VERSION")), ("node", &node.to_string())];
         let info = registry.gauge("blockraft_info", help, &labels);
@@ -109,7 +109,7 @@ impl StatusMetrics {
 }
 
 impl PeerMetrics {
-    fn new(registry: &Registry, id: NodeId) -> Self {
+    fn new(registry: &MetricsRegistry, id: NodeId) -> Self {
         let id = id.to_string();
         let gauge = |name, help| registry.gauge(name, help, &[("member", &id)]);
         let connected = gauge("blockraft_peer_connected", "1 if the node is connected to the member, otherwise 0.");

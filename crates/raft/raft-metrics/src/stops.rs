@@ -3,16 +3,16 @@
 use blockraft_raft::ErrorKind;
 use metrics::Counter;
 
-use crate::registry::{Registry, snake_case};
+use crate::registry::{MetricsRegistry, snake_case};
 
-pub(crate) struct StopMetrics {
-    registry: Registry,
+pub(crate) struct MemberStopMetrics {
+    registry: MetricsRegistry,
     /// These counters exist from the start, so that `increase` sees the first failure.
     failures: [(ErrorKind, Counter); 4],
 }
 
-impl StopMetrics {
-    pub(crate) fn new(registry: Registry) -> Self {
+impl MemberStopMetrics {
+    pub(crate) fn new(registry: MetricsRegistry) -> Self {
         let failures = FAILURES.map(|reason| (reason, counter(&registry, reason)));
         Self { registry, failures }
     }
@@ -25,7 +25,7 @@ impl StopMetrics {
     }
 }
 
-fn counter(registry: &Registry, reason: ErrorKind) -> Counter {
+fn counter(registry: &MetricsRegistry, reason: ErrorKind) -> Counter {
     let help = "Times that the member has stopped, by the kind of the reason.";
     registry.counter("blockraft_stops_total", help, &[("reason", &snake_case(&reason))])
 }

@@ -3,7 +3,7 @@
 use blockraft_raft::StoreStatus;
 use metrics::{Counter, Gauge};
 
-use crate::registry::Registry;
+use crate::registry::MetricsRegistry;
 
 pub(crate) struct StoreMetrics {
     blocks: Gauge,
@@ -17,7 +17,7 @@ pub(crate) struct StoreMetrics {
 }
 
 impl StoreMetrics {
-    pub(crate) fn new(registry: &Registry) -> Self {
+    pub(crate) fn new(registry: &MetricsRegistry) -> Self {
         let gauge = |name, help| registry.gauge(name, help, &[]);
         let help = "1 for the block store's current state, 0 for the others.";
         let state = |state| registry.gauge("blockraft_store_state", help, &[("state", state)]);

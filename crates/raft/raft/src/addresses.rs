@@ -1,6 +1,6 @@
 //! Checks which node responds at an address before the group records it, and says why a member can't be reached.
 
-use blockraft_transport::{PeerAddress, Probe};
+use blockraft_transport::{PeerAddress, PeerProbeOutcome};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::app::App;
@@ -22,17 +22,16 @@ impl<A: App> RunningMember<A> {
             return Ok(());
         }
         match self.transport.probe(address).await {
-            Probe::Reached { node: found, .. } if found != node => Err(ErrorKind::Invalid
+            PeerProbeOutcome::Reached { node: found, .. } if found != node => Err(ErrorKind::Invalid
                 .saying(format_args!("member {found} responds at {address}, not member {node}: check the address"))),
-            Probe::Reached { incarnation: found, .. } if found != incarnation => {
-                Err(ErrorKind::Invalid.saying(format_args!(
+            PeerProbeOutcome::Reached { incarnation: found, .. } if found != incarnation => Err(ErrorKind::Invalid
+                .saying(format_args!(
                     "the process at {address} has the id {node}, but not that member's data: start a new member on an \
                      empty storage as {} or higher",
                     membership.next_id().max(NodeId(node.0.saturating_add(1)))
-                )))
-            }
+                ))),
             // A member that is down may start there later, and a new one may be reachable only from other members.
-            Probe::Failed(cause) if membership.incarnation(node).is_some() && self.is_connected(node) => {
+            PeerProbeOutcome::Failed(cause) if membership.incarnation(node).is_some() && self.is_connected(node) => {
                 Err(ErrorKind::Unavailable.saying(format_args!(
                     "member {node} is running, but can't be reached at {address} ({cause}), so it keeps its address: \
                      check the address, or use a new id for a new member"

@@ -3,7 +3,7 @@
 use core::fmt;
 use std::sync::Arc;
 
-use blockraft_peers::TransferPlan;
+use blockraft_peers::LeaderTransferPolicy;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::time::Instant;
 
@@ -120,7 +120,7 @@ impl<A: App> LeaderTransfer<'_, A> {
     }
 }
 
-impl<A: App> TransferPlan for LeaderTransfer<'_, A> {
+impl<A: App> LeaderTransferPolicy for LeaderTransfer<'_, A> {
     type Error = Error;
 
     const REPEATS: bool = true;

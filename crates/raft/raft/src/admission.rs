@@ -18,14 +18,14 @@ use std::collections::VecDeque;
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
-use crate::admission::backlog::{Backlog, BacklogReport, BacklogSample, sample_interval};
+use crate::admission::backlog::{ApplyBacklogTracker, BacklogReport, BacklogSample, sample_interval};
 use crate::admission::cost::{ApplyCost, ApplyCostEstimator, ApplySample};
 
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub(crate) struct WriteAdmissionControl {
     request_timeout: Duration,
     estimator: ApplyCostEstimator,
-    backlog: Backlog,
+    backlog: ApplyBacklogTracker,
     /// The number of commands that this member has sent and applied, but a majority hasn't applied yet, by log index.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
@@ -46,7 +46,7 @@ pub(crate) struct Admission {
 
 /// This member's part of the group's window.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AdmissionWindow {
+pub(crate) struct WriteAdmissionWindow {
     pub(crate) commands: usize,
     /// The commands that count against the window now.
     used: usize,
@@ -73,14 +73,14 @@ pub(crate) struct PendingCommands {
     pub(crate) queued: usize,
 }
 
-impl Admission {
+impl WriteAdmissionControl {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             request_timeout,
             // The estimator remembers two windows. With only one, a member would overestimate its share just after its
             // own batch, which is when it sends the next batch.
             estimator: ApplyCostEstimator::new(request_timeout),
-            backlog: Backlog::new(request_timeout),
+            backlog: ApplyBacklogTracker::new(request_timeout),
             ahead: VecDeque::new(),
             ahead_commands: 0,
             latencies: Default::default(),
@@ -93,7 +93,7 @@ impl Admission {
         }
     }
 
-    pub(crate) fn window(&self, pending: PendingCommands, now: Instant) -> AdmissionWindow {
+    pub(crate) fn window(&self, pending: PendingCommands, now: Instant) -> WriteAdmissionWindow {
         let used = pending.sent + self.ahead_commands;
         let queued = pending.queued;
         let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
@@ -102,7 +102,7 @@ impl Admission {
             let commands = BATCHES * tried;
             let per_command = Duration::ZERO;
             let is_closed = is_behind || pending.batches >= BATCHES;
-            return AdmissionWindow {
+            return WriteAdmissionWindow {
                 commands,
                 used,
                 queued,
@@ -133,7 +133,7 @@ impl Admission {
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
         let has_slot = pending.batches < batches || batches > 1 && self.has_further_slot(pending, now);
-        AdmissionWindow {
+        WriteAdmissionWindow {
             commands,
             used,
             queued,
@@ -185,7 +185,7 @@ impl Admission {
 
     /// The time that a command must have left before its timeout to be sent in the next batch. A fresh command always
     /// has it.
-    pub(crate) fn time_needed(&self, window: &AdmissionWindow, now: Instant) -> Duration {
+    pub(crate) fn time_needed(&self, window: &WriteAdmissionWindow, now: Instant) -> Duration {
         // Other members' batches make the latency vary from round to round. The variation counts in proportion to their
         // share of the commands, and in full from a share of one half. A latency above twice the median is treated as a
         // pause.
@@ -226,7 +226,7 @@ impl Admission {
     /// Records the start of a batch. Two batches that start together are applied and responded to together, and leave
     /// the group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this
     /// one.
-    pub(crate) fn began(&mut self, window: &AdmissionWindow, commands: usize, now: Instant) {
+    pub(crate) fn began(&mut self, window: &WriteAdmissionWindow, commands: usize, now: Instant) {
         self.began = Some(now);
         if window.used == 0 {
             self.began_alone = Some(now);
@@ -285,7 +285,7 @@ impl Admission {
     }
 }
 
-impl AdmissionWindow {
+impl WriteAdmissionWindow {
     /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
         // Waiting for space keeps batches from splitting into ever smaller ones. The slack covers a second batch that
@@ -359,7 +359,7 @@ const GROWTH_MAX: f64 = 16.0;
 /// The window size if commands take no measurable time.
 const COMMANDS_MAX: f64 = 1e9;
 
-/// The maximum length of `Admission::ahead`. Further applies are merged into its last element.
+/// The maximum length of `WriteAdmissionControl::ahead`. Further applies are merged into its last element.
 const AHEAD_MAX: usize = 1_024;
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::external::data::ExternalData;
-use crate::external::store::Repairer;
+use crate::external::store::BlockRepairer;
 use crate::schema::types::StoredType;
 use crate::snapshot::{Snapshot, SnapshotReader};
 
@@ -137,7 +137,7 @@ pub trait App: Send + Sync + 'static {
     ///
     /// The store is then repaired, but snapshots for other members contain all blocks and fail on a lost one, and puts are never
     /// refused. Called once, at the start.
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         None
     }
 

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_log::Anchor;
-use blockraft_types::{ChainDigest, EntryHead, EntryKind, LogIndex, Membership, NodeId, Position, Sequence};
+use blockraft_types::{
+    ChainDigest, EntryKind, EntryMetadata, LogIndex, Membership, NodeId, Position, SessionSequenceNumber,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::batch::BatchId;
@@ -22,7 +24,7 @@ pub(crate) struct AppliedState {
     pub(crate) membership: Membership,
     pub(crate) membership_index: LogIndex,
     /// The last executed batch of each member.
-    executed: BTreeMap<NodeId, Sequence>,
+    executed: BTreeMap<NodeId, SessionSequenceNumber>,
     /// Whether the state came from another member. Only then may the local log end before `position`.
     pub(crate) is_installed: bool,
 }
@@ -40,7 +42,7 @@ impl AppliedState {
         Anchor { position: self.position, chain: self.chain }
     }
 
-    pub(crate) fn advance(&mut self, head: &EntryHead) {
+    pub(crate) fn advance(&mut self, head: &EntryMetadata) {
         self.position = head.position;
         self.chain = head.chain;
         self.is_installed = false;
@@ -62,7 +64,7 @@ impl AppliedState {
         is_new
     }
 
-    pub(crate) fn executed(&self, node: NodeId) -> Sequence {
+    pub(crate) fn executed(&self, node: NodeId) -> SessionSequenceNumber {
         self.executed.get(&node).copied().unwrap_or_default()
     }
 

@@ -15,13 +15,13 @@ pub fn applied_protocol() -> u32 {
 
 /// Runs `apply` with commands of `protocol`.
 pub fn with_applied_protocol<T>(protocol: u32, apply: impl FnOnce() -> T) -> T {
-    let _restored_also_after_a_panic = ProtocolGuard(CURRENT.replace(protocol));
+    let _restored_also_after_a_panic = AppliedProtocolGuard(CURRENT.replace(protocol));
     apply()
 }
 
-struct ProtocolGuard(u32);
+struct AppliedProtocolGuard(u32);
 
-impl Drop for ProtocolGuard {
+impl Drop for AppliedProtocolGuard {
     fn drop(&mut self) {
         CURRENT.set(self.0);
     }

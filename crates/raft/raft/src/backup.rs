@@ -27,7 +27,7 @@ use crate::external::store::SnapshotPurpose;
 use crate::node::RaftNode;
 use crate::schema::notes::ItemTypes;
 use crate::schema::types::ProgramTypes;
-use crate::schema::{Schema, items};
+use crate::schema::{MemberTypeSchema, items};
 use crate::snapshot::{self, Snapshot, SnapshotReader, write_item};
 use crate::state::AppState;
 use crate::storage::backup_file::{BackupFile, FileChangedError};
@@ -52,7 +52,7 @@ impl<A: App> RaftNode<A> {
     /// be written for another reason. The member keeps running then.
     #[doc(alias = "export_snapshot", alias = "snapshot_save")]
     pub async fn backup(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
-        self.back_up(path.into(), Content::All).await
+        self.back_up(path.into(), BackupScope::All).await
     }
 
     /// As [`backup`](Self::backup), with only the list of a durable block store's blocks, and the state beside them.
@@ -65,10 +65,10 @@ impl<A: App> RaftNode<A> {
     /// As [`backup`](Self::backup). [`ErrorKind::Invalid`] if the application has no durable block store, or if the file at `path`
     /// isn't a backup of this kind. [`ErrorKind::Failed`] while this member's store is incomplete.
     pub async fn backup_without_blocks(&self, path: impl Into<PathBuf>) -> Result<LogIndex, Error> {
-        self.back_up(path.into(), Content::WithoutBlocks).await
+        self.back_up(path.into(), BackupScope::WithoutBlocks).await
     }
 
-    async fn back_up(&self, path: PathBuf, content: Content) -> Result<LogIndex, Error> {
+    async fn back_up(&self, path: PathBuf, content: BackupScope) -> Result<LogIndex, Error> {
         static CALLS: AtomicU64 = AtomicU64::new(0);
         let running = self.in_time(self.caught_up()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
@@ -77,7 +77,7 @@ impl<A: App> RaftNode<A> {
         let boot = self.shared().writes.own.boot.0;
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(temporary(format_args!(".{boot:x}-{}", CALLS.fetch_add(1, Ordering::Relaxed))));
-        let destination = Destination { path, unfinished: unfinished.into(), content };
+        let destination = BackupDestination { path, unfinished: unfinished.into(), content };
         let schema = Arc::clone(&self.shared().schema);
         let state = Arc::clone(&running.state);
         let write = move |_: &dyn FileStore| {
@@ -105,22 +105,22 @@ impl<A: App> RaftNode<A> {
 
 /// What a backup contains.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum BackupScope {
     All,
     WithoutBlocks,
 }
 
 /// Freezes the state for a backup. Writing the snapshot fails once the member is stopping.
-fn freeze<A: App>(state: &Arc<AppState<A>>, destination: &Destination) -> io::Result<(AppliedState, Snapshot)> {
+fn freeze<A: App>(state: &Arc<AppState<A>>, destination: &BackupDestination) -> io::Result<(AppliedState, Snapshot)> {
     let lost = Arc::<AtomicU64>::default();
     let purpose = match destination.content {
-        Content::All => SnapshotPurpose::Backup(Arc::clone(&lost)),
-        Content::WithoutBlocks => SnapshotPurpose::BackupWithoutBlocks,
+        BackupScope::All => SnapshotPurpose::Backup(Arc::clone(&lost)),
+        BackupScope::WithoutBlocks => SnapshotPurpose::BackupWithoutBlocks,
     };
     let (applied, snapshot) = match (state.freeze_with(|app| snapshot_for(app, purpose))?, destination.content) {
         (Some(frozen), _) => frozen,
-        (None, Content::All) => state.freeze()?,
-        (None, Content::WithoutBlocks) => {
+        (None, BackupScope::All) => state.freeze()?,
+        (None, BackupScope::WithoutBlocks) => {
             return Err(invalid(
                 "the application has no durable block store, or doesn't forward `external_data`: call `backup`",
             ));
@@ -147,14 +147,14 @@ fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> 
 }
 
 /// Where a backup is written.
-struct Destination {
+struct BackupDestination {
     path: PathBuf,
     /// The file's name until it is checked.
     unfinished: PathBuf,
-    content: Content,
+    content: BackupScope,
 }
 
-impl Destination {
+impl BackupDestination {
     /// Refuses a path at which the backup would destroy data.
     fn check(&self) -> io::Result<()> {
         let path = self.path.display();
@@ -164,7 +164,7 @@ impl Destination {
                 "{path} belongs to a member's data in {data}: choose a path outside its directory"
             )));
         }
-        if self.content == Content::WithoutBlocks && self.may_have_blocks()? {
+        if self.content == BackupScope::WithoutBlocks && self.may_have_blocks()? {
             return Err(invalid(format!(
                 "{path} may be a full backup, so a backup without blocks won't replace it: choose another path"
             )));
@@ -183,7 +183,13 @@ impl Destination {
     }
 
     /// Writes the unfinished file, and reads it back as a restore would.
-    fn write(&self, applied: &AppliedState, version: u32, snapshot: Snapshot, schema: &Schema) -> io::Result<()> {
+    fn write(
+        &self,
+        applied: &AppliedState,
+        version: u32,
+        snapshot: Snapshot,
+        schema: &MemberTypeSchema,
+    ) -> io::Result<()> {
         let file = File::create_new(&self.unfinished)?;
         if let Ok(earlier) = fs::metadata(&self.path) {
             file.set_permissions(earlier.permissions())?;
@@ -217,11 +223,11 @@ type Description = (ProgramTypes, ItemTypes);
 
 pub(crate) fn encode(
     append: AppendFn<'_>,
-    content: Content,
+    content: BackupScope,
     applied: &AppliedState,
     version: u32,
     snapshot: Snapshot,
-    schema: &Schema,
+    schema: &MemberTypeSchema,
 ) -> io::Result<()> {
     let types = schema.types();
     let (snapshot, items) = schema.observe(snapshot);
@@ -233,8 +239,8 @@ pub(crate) fn encode(
         out.write_all(&u32::try_from(description.len()).map_err(io::Error::other)?.to_le_bytes())
     });
     let format = match content {
-        Content::All => DESCRIBED_FORMAT,
-        Content::WithoutBlocks => WITHOUT_BLOCKS_FORMAT,
+        BackupScope::All => DESCRIBED_FORMAT,
+        BackupScope::WithoutBlocks => WITHOUT_BLOCKS_FORMAT,
     };
     checked_file::encode(append, format, applied, body)
 }
@@ -271,7 +277,7 @@ fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> 
 }
 
 /// A verified backup, whose bytes can't change unnoticed.
-pub(crate) struct Imported {
+pub(crate) struct VerifiedBackup {
     path: PathBuf,
     /// The file store that has the backup under the name [`RECEIVED`].
     source: Arc<dyn FileStore>,
@@ -282,8 +288,8 @@ pub(crate) fn import(
     path: &Path,
     files: &Arc<dyn FileStore>,
     app_version: u32,
-    schema: &Schema,
-) -> Result<Imported, Error> {
+    schema: &MemberTypeSchema,
+) -> Result<VerifiedBackup, Error> {
     let unusable = |error| unusable(path, &error);
     let file = File::open(path).map_err(unusable)?;
     let metadata = file.metadata().map_err(unusable)?;
@@ -298,7 +304,7 @@ pub(crate) fn import(
     if let Some((types, _)) = description {
         schema.check_reply(&types, &path.display().to_string())?;
     }
-    Ok(Imported { path: path.to_owned(), source })
+    Ok(VerifiedBackup { path: path.to_owned(), source })
 }
 
 /// Copies a backup to [`RECEIVED`], because a pipe can be read only once.
@@ -330,7 +336,7 @@ fn not_copied(files: &dyn FileStore, error: io::Error) -> Error {
 ///
 /// The log begins after the backup's position, so members that are added later need a snapshot.
 pub(crate) fn adopt(
-    Imported { path, source }: Imported,
+    VerifiedBackup { path, source }: VerifiedBackup,
     files: &Arc<dyn FileStore>,
     genesis: Membership,
 ) -> Result<(), Error> {
@@ -357,7 +363,7 @@ fn rewrite(source: Arc<dyn FileStore>, files: &Arc<dyn FileStore>, genesis: Memb
 /// The backup format whose body ends with a [`Description`].
 const DESCRIBED_FORMAT: u8 = 3;
 
-/// The backup format with the same layout as `DESCRIBED_FORMAT`, for [`Content::WithoutBlocks`].
+/// The backup format with the same layout as `DESCRIBED_FORMAT`, for [`BackupScope::WithoutBlocks`].
 const WITHOUT_BLOCKS_FORMAT: u8 = 4;
 
 /// Terms serve as fencing tokens, so a restored group's term must exceed the old group's, even after forced recoveries

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::io;
 
-use blockraft_types::{BootNonce, Entry, EntryKind, LogIndex, NodeId, Sequence};
+use blockraft_types::{BootNonce, Entry, EntryKind, LogIndex, NodeId, SessionSequenceNumber};
 use bytes::Bytes;
 
 use crate::admission::kinds::CommandKind;
@@ -16,7 +16,7 @@ pub(crate) struct BatchId {
     pub(crate) node: NodeId,
     /// The process whose callers wait for the replies.
     pub(crate) boot: BootNonce,
-    pub(crate) sequence: Sequence,
+    pub(crate) sequence: SessionSequenceNumber,
 }
 
 /// The header that precedes the commands of a batch.
@@ -77,7 +77,7 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item
 
 /// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
 pub(crate) fn marker(requester: NodeId, token: u64) -> Bytes {
-    let id = BatchId { node: requester, boot: BootNonce(token), sequence: Sequence(0) };
+    let id = BatchId { node: requester, boot: BootNonce(token), sequence: SessionSequenceNumber(0) };
     encode(BatchHeader { id, horizon: None }, core::iter::empty())
 }
 
@@ -85,11 +85,11 @@ pub(crate) fn marker(requester: NodeId, token: u64) -> Bytes {
 pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
     let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
     let (BatchHeader { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
-    (id.sequence == Sequence(0)).then_some((id.node, id.boot.0))
+    (id.sequence == SessionSequenceNumber(0)).then_some((id.node, id.boot.0))
 }
 
 /// The encoded commands of one call, which always share a batch.
-pub(crate) struct EncodedCall {
+pub(crate) struct EncodedCallCommands {
     /// [`PREFIX_BYTES_MAX`] spare bytes, and then the commands.
     pub(crate) bytes: Vec<u8>,
     /// Replaces `bytes` once a batch shares them.
@@ -107,7 +107,7 @@ pub(crate) struct EncodedCall {
     pub(crate) extra_wait: Duration,
 }
 
-impl EncodedCall {
+impl EncodedCallCommands {
     /// A call to whose `bytes` the first command is still to be appended.
     pub(crate) fn new() -> Self {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
@@ -181,30 +181,35 @@ const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchHeader, BatchId, BootNonce, EncodedCall, LogIndex, NodeId, Sequence, encode};
+    use super::{
+        BatchHeader, BatchId, BootNonce, EncodedCallCommands, LogIndex, NodeId, SessionSequenceNumber, encode,
+    };
 
     #[test]
     fn a_single_command_shares_its_memory_with_its_first_batch_only() {
         for (number, horizon) in [(1, None), (u64::MAX, None), (u64::MAX, Some(LogIndex(u64::MAX)))] {
-            let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: Sequence(number) };
+            let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: SessionSequenceNumber(number) };
             let header = BatchHeader { id, horizon };
             let command = [7; 1_000];
-            let mut call = EncodedCall::new();
+            let mut call = EncodedCallCommands::new();
             call.bytes.extend_from_slice(&command);
             let end = call.bytes.as_ptr_range().end;
             let batch = call.share_as_batch(header).unwrap();
             assert_eq!(batch, encode(header, [command.as_slice()].into_iter()));
             assert_eq!(batch.as_ptr_range().end, end);
-            assert_eq!(call.share_as_batch(BatchHeader { id: BatchId { sequence: Sequence(2), ..id }, horizon }), None);
+            assert_eq!(
+                call.share_as_batch(BatchHeader { id: BatchId { sequence: SessionSequenceNumber(2), ..id }, horizon }),
+                None
+            );
             assert_eq!((call.size(), encode(header, call.commands())), (command.len(), batch));
         }
     }
 
     #[test]
     fn several_commands_and_oversized_buffers_are_not_shared() {
-        let id = BatchId { node: NodeId(1), boot: BootNonce(1), sequence: Sequence(1) };
+        let id = BatchId { node: NodeId(1), boot: BootNonce(1), sequence: SessionSequenceNumber(1) };
         let header = BatchHeader { id, horizon: None };
-        let [mut several, mut oversized] = [EncodedCall::new(), EncodedCall::new()];
+        let [mut several, mut oversized] = [EncodedCallCommands::new(), EncodedCallCommands::new()];
         several.bytes.extend_from_slice(&[7; 1_000]);
         several.splits.push(500);
         oversized.bytes.reserve(2_000);

@@ -20,13 +20,13 @@ use tracing::{info, warn};
 use crate::announcement::VersionAnnouncement;
 use crate::error::{Error, ErrorKind, cause_in_parentheses};
 use crate::message::{InquiryResponse, Message};
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::versions::Version;
 
 pub(crate) struct BootstrapTask<'a> {
     pub(crate) own: Peer,
     pub(crate) version: Version,
-    pub(crate) schema: &'a Schema,
+    pub(crate) schema: &'a MemberTypeSchema,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
     /// Why this member takes part in no bootstrap.
     pub(crate) veto: Option<&'a str>,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_driver::RaftConfig;
 use blockraft_log::{Cause, LogStore};
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
@@ -20,17 +20,17 @@ use tokio::task::spawn_blocking;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, failed};
 use crate::external::lookup::StoreLimits;
-use crate::member::{Member, WIRE_VERSIONS};
+use crate::member::{MemberContext, WIRE_VERSIONS};
 use crate::member_list;
 use crate::node::RaftNode;
 use crate::opened_storage::{GroupOrigin, OpenedStorage};
-use crate::policy::{LatePolicy, MembershipPolicy};
-use crate::schema::{Schema, TypeCheck};
-use crate::shared::{MemberShared, StopNotice};
+use crate::policy::{DelayedRefusalPolicy, MembershipPolicy};
+use crate::schema::{MemberTypeSchema, TypeCheckMode};
+use crate::shared::{SharedMemberState, StopReasonPublisher};
 use crate::storage::directory::StorageDirectory;
-use crate::storage::identity::{Identity, PROTOCOL};
+use crate::storage::identity::{PROTOCOL, StoredMemberIdentity};
 use crate::storage::memory::MemoryStorage;
-use crate::tasks::Tasks;
+use crate::tasks::ScopedTasks;
 
 /// The options of a [`RaftNode`]. The members, a storage and a transport are required.
 #[must_use]
@@ -42,7 +42,7 @@ pub struct Builder<A> {
     priority: i32,
     protocol: u32,
     origin: GroupOrigin,
-    type_check: TypeCheck,
+    type_check: TypeCheckMode,
     accepted_changes: Vec<String>,
     storage: Option<StorageChoice>,
     transport: Option<OpenTransport>,
@@ -70,7 +70,7 @@ impl<A: App> RaftNode<A> {
             priority: 0,
             protocol: PROTOCOL.into(),
             origin,
-            type_check: TypeCheck::On,
+            type_check: TypeCheckMode::On,
             accepted_changes: Vec::new(),
             storage: None,
             transport: None,
@@ -193,7 +193,7 @@ impl<A: App> Builder<A> {
     /// theirs with them. Commands and snapshot items are still test-decoded before they are stored. Only
     /// [`App::command_version`] then keeps a new command from older members.
     pub const fn without_type_check(mut self) -> Self {
-        self.type_check = TypeCheck::Off;
+        self.type_check = TypeCheckMode::Off;
         self
     }
 
@@ -291,34 +291,46 @@ impl<A: App> Builder<A> {
         let limits = StoreLimits { request_timeout, max_log_bytes: config.max_log_bytes };
         let config = config.driver_config().map_err(|error| ErrorKind::Invalid.saying(error))?;
 
-        let new = Identity { node: id, incarnation: Incarnation::from_bytes(rng.random()), genesis: None };
+        let new = StoredMemberIdentity { node: id, incarnation: Incarnation::from_bytes(rng.random()), genesis: None };
         let (in_use, directory_is_free) = oneshot::channel();
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
-        let schema = Arc::new(Schema::new(&app, type_check, accepted_changes));
+        let schema = Arc::new(MemberTypeSchema::new(&app, type_check, accepted_changes));
         let opened = storage.open(app, new, origin, Arc::clone(&schema), limits, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(rng.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));
         let policy = Arc::new(MembershipPolicy::new(Arc::clone(&known)));
-        let late_policy = Arc::new(LatePolicy::new(Arc::clone(&policy)));
+        let late_policy = Arc::new(DelayedRefusalPolicy::new(Arc::clone(&policy)));
         let transport = open_transport(Binding::new(own, address.clone(), late_policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
         let transport =
-            Arc::new(GuardedTransport::new(transport, Arc::<MembershipPolicy>::clone(&policy), WIRE_VERSIONS));
+            Arc::new(AdmittedPeersTransport::new(transport, Arc::<MembershipPolicy>::clone(&policy), WIRE_VERSIONS));
 
-        let shared = Arc::new(MemberShared::new(own, request_timeout, schema, opened.app.external_data()));
+        let shared = Arc::new(SharedMemberState::new(own, request_timeout, schema, opened.app.external_data()));
         let node = RaftNode::new(Arc::clone(&shared));
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
         let reason = ErrorKind::Failed.saying("this member's task has panicked, or its runtime has shut down");
-        let mut notice = StopNotice { shared: Arc::clone(&shared), reason };
+        let mut notice = StopReasonPublisher { shared: Arc::clone(&shared), reason };
         let files = Arc::clone(&opened.files);
         spawn(Box::pin(async move {
             let run = |tasks| {
-                Member { protocol, own, listed, config, priority, shared, files, transport, known, policy, tasks }
-                    .run(opened)
+                MemberContext {
+                    protocol,
+                    own,
+                    listed,
+                    config,
+                    priority,
+                    shared,
+                    files,
+                    transport,
+                    known,
+                    policy,
+                    tasks,
+                }
+                .run(opened)
             };
-            notice.reason = Tasks::run(run).await;
+            notice.reason = ScopedTasks::run(run).await;
             let _dropped = directory_is_free.await;
             drop(notice);
         }));
@@ -333,9 +345,9 @@ impl StorageChoice {
     async fn open<A: App>(
         self,
         app: A,
-        new: Identity,
+        new: StoredMemberIdentity,
         origin: GroupOrigin,
-        schema: Arc<Schema>,
+        schema: Arc<MemberTypeSchema>,
         limits: StoreLimits,
         in_use: oneshot::Sender<()>,
     ) -> Result<OpenedStorage<A>, Error> {

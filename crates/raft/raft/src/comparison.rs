@@ -84,19 +84,19 @@ impl<A: App> RaftNode<A> {
         tokio::select! {
             biased;
             never = hash => never,
-            result = self.until_stopped(ComparisonPoll::new(&running, token).run()) => result,
+            result = self.until_stopped(ReplicaComparisonPoll::new(&running, token).run()) => result,
         }
     }
 }
 
 /// Asks all members for their progress.
-struct ComparisonPoll<'a, A: App> {
+struct ReplicaComparisonPoll<'a, A: App> {
     running: &'a RunningMember<A>,
     token: u64,
     members: BTreeMap<NodeId, Option<DigestProgress>>,
 }
 
-impl<'a, A: App> ComparisonPoll<'a, A> {
+impl<'a, A: App> ReplicaComparisonPoll<'a, A> {
     fn new(running: &'a RunningMember<A>, token: u64) -> Self {
         let members = running.membership().members().map(|(node, _)| (node, None)).collect();
         Self { running, token, members }

@@ -33,7 +33,7 @@ pub(crate) struct RequiredMembers {
 
 /// Why a member doesn't count as complete.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum IncompleteReason {
+enum IncompleteMemberReason {
     Unreachable,
     Silent,
     Behind(LogIndex),
@@ -53,21 +53,22 @@ impl<A: App> RunningMember<A> {
         let all = &holders.promoted | &holders.voters;
         loop {
             let shortfall = |id: &NodeId| Some((*id, self.shortfall(*id, first_token, goal)?));
-            let lacking: BTreeMap<NodeId, IncompleteReason> = all.iter().filter_map(shortfall).collect();
+            let lacking: BTreeMap<NodeId, IncompleteMemberReason> = all.iter().filter_map(shortfall).collect();
             let complete = holders.voters.iter().filter(|id| !lacking.contains_key(id)).count();
             let has_majority = holders.voters.is_empty() || holders.voters.len() / 2 < complete;
             if has_majority && holders.promoted.iter().all(|id| !lacking.contains_key(id)) {
                 return Ok(());
             }
             // A learner that receives a snapshot applies nothing meanwhile.
-            let is_progress = |(id, now): (&NodeId, &IncompleteReason)| match (earlier.get(id), now) {
-                (_, IncompleteReason::Behind(_)) if holders.promoted.contains(id) => true,
-                (Some(IncompleteReason::Incomplete(before)), IncompleteReason::Incomplete(now)) => {
+            let is_progress = |(id, now): (&NodeId, &IncompleteMemberReason)| match (earlier.get(id), now) {
+                (_, IncompleteMemberReason::Behind(_)) if holders.promoted.contains(id) => true,
+                (Some(IncompleteMemberReason::Incomplete(before)), IncompleteMemberReason::Incomplete(now)) => {
                     before.progress != now.progress
                 }
-                (Some(IncompleteReason::Behind(_)), IncompleteReason::Behind(_) | IncompleteReason::Incomplete(_)) => {
-                    earlier.get(id) != Some(now)
-                }
+                (
+                    Some(IncompleteMemberReason::Behind(_)),
+                    IncompleteMemberReason::Behind(_) | IncompleteMemberReason::Incomplete(_),
+                ) => earlier.get(id) != Some(now),
                 _ => false,
             };
             if lacking.iter().any(is_progress) {
@@ -85,24 +86,24 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    fn shortfall(&self, id: NodeId, first_token: u64, goal: LogIndex) -> Option<IncompleteReason> {
+    fn shortfall(&self, id: NodeId, first_token: u64, goal: LogIndex) -> Option<IncompleteMemberReason> {
         let status = if id == self.driver.node() {
             self.store_status().0
         } else {
             let process =
                 self.transport.peers().into_iter().find(|link| link.node == id).and_then(|link| link.connected);
             let Some(process) = process.filter(|_| self.is_connected(id)) else {
-                return Some(IncompleteReason::Unreachable);
+                return Some(IncompleteMemberReason::Unreachable);
             };
             match self.health.table.lock().block_responses.get(&id) {
                 Some((from, token, status)) if *from == process && first_token <= *token => *status,
-                _ => return Some(IncompleteReason::Silent),
+                _ => return Some(IncompleteMemberReason::Silent),
             }
         };
         if status.applied < goal {
-            return Some(IncompleteReason::Behind(status.applied));
+            return Some(IncompleteMemberReason::Behind(status.applied));
         }
-        status.report.filter(|report| !report.health.is_complete()).map(IncompleteReason::Incomplete)
+        status.report.filter(|report| !report.health.is_complete()).map(IncompleteMemberReason::Incomplete)
     }
 
     /// The index is read first, so that the report covers at least the entries up to there.
@@ -156,14 +157,14 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    fn refusal(&self, lacking: &BTreeMap<NodeId, IncompleteReason>, has_majority: bool) -> Error {
+    fn refusal(&self, lacking: &BTreeMap<NodeId, IncompleteMemberReason>, has_majority: bool) -> Error {
         let own = self.store.as_ref().map(|store| store.report().condition());
         let condition = |id: NodeId| if id == self.driver.node() { own.clone() } else { self.store_condition(id) };
-        let describe = |(id, shortfall): (&NodeId, &IncompleteReason)| match shortfall {
-            IncompleteReason::Unreachable => format!("member {id} is unreachable"),
-            IncompleteReason::Silent => format!("member {id} doesn't respond"),
-            IncompleteReason::Behind(_) => format!("member {id} hasn't caught up"),
-            IncompleteReason::Incomplete(BlockReport { health, progress }) => {
+        let describe = |(id, shortfall): (&NodeId, &IncompleteMemberReason)| match shortfall {
+            IncompleteMemberReason::Unreachable => format!("member {id} is unreachable"),
+            IncompleteMemberReason::Silent => format!("member {id} doesn't respond"),
+            IncompleteMemberReason::Behind(_) => format!("member {id} hasn't caught up"),
+            IncompleteMemberReason::Incomplete(BlockReport { health, progress }) => {
                 let report = StoreReport::of_peer(*health, *progress, condition(*id));
                 let state = match health.missing {
                     None => "is checking its store".to_owned(),

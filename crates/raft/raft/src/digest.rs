@@ -19,12 +19,12 @@ pub(crate) enum DigestProgress {
     /// The member will freeze its state when it applies the comparison's marker.
     Ready,
     Hashing,
-    Done(LogIndex, Digest),
+    Done(LogIndex, SnapshotDigest),
     Failed(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Digest {
+pub(crate) struct SnapshotDigest {
     pub(crate) bytes: u128,
     /// The sum of the items' hashes, which doesn't depend on their order.
     pub(crate) items: u128,
@@ -70,7 +70,7 @@ impl DigestService {
             let (is_running, _running) = oneshot::channel::<()>();
             let is_wanted = move || !is_running.is_closed() && keep_hashing(DigestProgress::Hashing);
             report(DigestProgress::Hashing);
-            report(match with_files(&files, move |_| Digest::of(snapshot?, &is_wanted)).await {
+            report(match with_files(&files, move |_| SnapshotDigest::of(snapshot?, &is_wanted)).await {
                 Ok(digest) => DigestProgress::Done(index, digest),
                 Err(error) => DigestProgress::Failed(error.to_string().chars().take(ERROR_CHARS_MAX).collect()),
             });
@@ -89,7 +89,7 @@ impl DigestService {
     }
 }
 
-impl Digest {
+impl SnapshotDigest {
     fn of(snapshot: Snapshot, is_wanted: &dyn Fn() -> bool) -> io::Result<Self> {
         let mut hasher =
             SnapshotHasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_driver::{RestoreFailure, StopReason};
-use blockraft_log::{CompactError, Damage, LoadError, ReadError};
+use blockraft_log::{CompactError, DataDamageError, LoadError, ReadError};
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
 
@@ -107,7 +107,7 @@ fn next_cause<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a (dyn StdErr
 }
 
 fn kind_of(cause: &(dyn StdError + 'static)) -> Option<ErrorKind> {
-    let is_damage = cause.is::<Damage>()
+    let is_damage = cause.is::<DataDamageError>()
         || matches!(find(cause), Some(ReadError::Damaged { .. }))
         || matches!(find(cause), Some(LoadError::Damaged { .. }))
         || matches!(find(cause), Some(CompactError::Damaged { .. }))

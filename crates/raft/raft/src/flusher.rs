@@ -15,21 +15,21 @@ use tracing::warn;
 
 use crate::app::{App, Database};
 use crate::cancellable::cancellable;
-use crate::log_limit::LogLimit;
-use crate::observer::{Measurement, ObserverSlot};
-use crate::schema::Schema;
+use crate::log_limit::LogSizeLimit;
+use crate::observer::{MemberMeasurement, ObserverSlot};
+use crate::schema::MemberTypeSchema;
 use crate::snapshot::Snapshot;
 use crate::state::{AppReplica, AppState};
 use crate::storage::files::{FileStore, SNAPSHOT};
 
-pub(crate) struct Flusher<A> {
+pub(crate) struct StateFlusher<A> {
     pub(crate) state: Arc<AppState<A>>,
     pub(crate) files: Arc<dyn FileStore>,
     pub(crate) observer: Arc<ObserverSlot>,
     pub(crate) has_database: bool,
     pub(crate) syncs_in_background: bool,
-    log_limit: Arc<LogLimit>,
-    schema: Arc<Schema>,
+    log_limit: Arc<LogSizeLimit>,
+    schema: Arc<MemberTypeSchema>,
     /// The approximate size of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
     /// Locked before the state, and for as long as the snapshot file is being replaced.
@@ -49,14 +49,14 @@ struct StoredState {
     failure: Option<(Instant, Duration)>,
 }
 
-impl<A: App> Flusher<A> {
+impl<A: App> StateFlusher<A> {
     pub(crate) fn new(
         replica: &mut AppReplica<A>,
         state: Arc<AppState<A>>,
         files: Arc<dyn FileStore>,
         observer: Arc<ObserverSlot>,
-        log_limit: Arc<LogLimit>,
-        schema: Arc<Schema>,
+        log_limit: Arc<LogSizeLimit>,
+        schema: Arc<MemberTypeSchema>,
     ) -> Self {
         let stored = Mutex::new(StoredState::new(replica.applied.anchor(), 0, files.as_ref()));
         let has_database = replica.app.database().is_some();
@@ -144,7 +144,7 @@ impl<A: App> Flusher<A> {
     fn write(&self, stored: &mut StoredState, take: impl FnOnce(&A) -> Option<Snapshot>) -> io::Result<()> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
-        let _timer = self.observer.time(Measurement::Snapshot);
+        let _timer = self.observer.time(MemberMeasurement::Snapshot);
         self.schema.write_snapshot(self.files.as_ref(), &applied, snapshot)?;
         *stored = StoredState::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())

@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::external::report::{BlockHealth, StoreCondition};
 use crate::message::{BlockStatus, StatusMessage, TransferFailure};
 use crate::storage::files::FileStore;
-use crate::versions::{Version, Versions};
+use crate::versions::{GroupVersionTracker, Version};
 
 /// Another member, as this member sees it. See [`RaftNode::peers`](crate::RaftNode::peers).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,8 +63,8 @@ impl PeerHealth {
     }
 }
 
-pub(crate) struct Health {
-    pub(crate) versions: Versions,
+pub(crate) struct PeerHealthTracker {
+    pub(crate) versions: GroupVersionTracker,
     /// Makes this member send its status at once.
     pub(crate) news: Notify,
     pub(crate) table: Mutex<HealthTable>,
@@ -105,11 +105,11 @@ pub(crate) struct PeerReport {
     pub(crate) committed: LogIndex,
 }
 
-impl Health {
+impl PeerHealthTracker {
     /// Fails if a stored version of the group is above `own`.
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
         let (news, table, block_questions) = Default::default();
-        Ok(Self { versions: Versions::open(own, files).await?, news, table, block_questions })
+        Ok(Self { versions: GroupVersionTracker::open(own, files).await?, news, table, block_questions })
     }
 
     pub(crate) fn heard(&self, from: NodeId) {

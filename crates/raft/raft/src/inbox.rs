@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_peers::IncomingWork;
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::IncomingPeerWork;
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
@@ -17,9 +17,9 @@ use crate::external::responder::PeerResponder;
 use crate::message::{ChunkRequest, Message, StatusMessage};
 use crate::proposer::propose_forwarded;
 use crate::running_member::RunningMember;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::storage::files::FileStore;
-use crate::tasks::Tasks;
+use crate::tasks::ScopedTasks;
 use crate::transfer::export::SnapshotExport;
 use crate::versions::Version;
 use crate::writes::WriteQueue;
@@ -29,8 +29,8 @@ pub(crate) struct Inbox<A: App> {
     pub(crate) writes: Arc<WriteQueue<A::Reply>>,
     pub(crate) files: Arc<dyn FileStore>,
     pub(crate) genesis: Membership,
-    pub(crate) schema: Arc<Schema>,
-    pub(crate) tasks: Tasks,
+    pub(crate) schema: Arc<MemberTypeSchema>,
+    pub(crate) tasks: ScopedTasks,
     /// At most one export for each member.
     pub(crate) exports: BTreeMap<NodeId, watch::Sender<ChunkRequest>>,
     pub(crate) responder: PeerResponder,
@@ -39,7 +39,7 @@ pub(crate) struct Inbox<A: App> {
 
 impl<A: App> Inbox<A> {
     /// Reads the control lane until the transport is closed.
-    pub(crate) async fn run(mut self, transport: Arc<GuardedTransport>) {
+    pub(crate) async fn run(mut self, transport: Arc<AdmittedPeersTransport>) {
         while let Some(incoming) = transport.next().await {
             let sender = if let Incoming::Message { from, .. } = &incoming { Some(from.node) } else { None };
             match sender {
@@ -47,19 +47,19 @@ impl<A: App> Inbox<A> {
                 None => self.running.health.news.notify_one(),
             }
             let work = self.running.requests.take(incoming, |_, _, _| {});
-            if let (Some(sender), Some(IncomingWork::Serve(_) | IncomingWork::Forward(_))) = (sender, &work) {
+            if let (Some(sender), Some(IncomingPeerWork::Serve(_) | IncomingPeerWork::Forward(_))) = (sender, &work) {
                 self.running.outbox.asked_by(sender);
             }
             match work {
-                Some(IncomingWork::Serve(serve)) => self.tasks.spawn(serve),
-                Some(IncomingWork::Forward(forwarded)) => {
+                Some(IncomingPeerWork::Serve(serve)) => self.tasks.spawn(serve),
+                Some(IncomingPeerWork::Forward(forwarded)) => {
                     let running = Arc::clone(&self.running);
                     self.tasks.spawn(async move {
                         let result = propose_forwarded(&running, forwarded.term, forwarded.commands.clone()).await;
                         forwarded.respond(result);
                     });
                 }
-                Some(IncomingWork::Other { from, frame }) => {
+                Some(IncomingPeerWork::Other { from, frame }) => {
                     if let Some((message, announced)) = Message::decode_announced(frame) {
                         self.take(
                             from,

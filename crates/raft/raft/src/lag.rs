@@ -8,26 +8,26 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::internal::LagLimit;
+use blockraft_driver::internal::LeaderLagLimit;
 
 #[derive(Debug)]
-pub(crate) struct LagRule {
+pub(crate) struct LeaderApplyLagLimit {
     /// Set while a change of the state waits for a read, or for the start of a snapshot.
     waits_for_reader: Arc<AtomicBool>,
     ticks_max: u64,
 }
 
-impl LagRule {
+impl LeaderApplyLagLimit {
     pub(crate) fn new(waits_for_reader: Arc<AtomicBool>, request_timeout: Duration, tick: Duration) -> Self {
         let ticks_max = request_timeout.max(HANG_TIME_MIN).as_nanos() / tick.as_nanos().max(1);
         Self { waits_for_reader, ticks_max: u64::try_from(ticks_max).unwrap_or(u64::MAX) }
     }
 
-    pub(crate) fn limit(&self) -> LagLimit {
+    pub(crate) fn limit(&self) -> LeaderLagLimit {
         if self.waits_for_reader.load(Ordering::Relaxed) {
-            LagLimit::Unlimited
+            LeaderLagLimit::Unlimited
         } else {
-            LagLimit::Ticks(self.ticks_max)
+            LeaderLagLimit::Ticks(self.ticks_max)
         }
     }
 }

@@ -17,16 +17,16 @@ use tokio::time::sleep;
 use crate::storage::files::{FileStore, SNAPSHOT, with_files};
 
 #[derive(Debug)]
-pub(crate) struct LogLimit {
+pub(crate) struct LogSizeLimit {
     configured: u64,
-    inputs: Mutex<LimitInputs>,
+    inputs: Mutex<LogSizeLimitInputs>,
     bytes: AtomicU64,
     /// The newest entry that couldn't be read.
     unreadable: Mutex<Option<LogIndex>>,
 }
 
 #[derive(Debug, Default)]
-struct LimitInputs {
+struct LogSizeLimitInputs {
     /// The size of the stored snapshot.
     stored: u64,
     /// The sizes of the snapshots for other members, as far as they are written.
@@ -36,7 +36,7 @@ struct LimitInputs {
     log_bytes: u64,
 }
 
-impl LogLimit {
+impl LogSizeLimit {
     pub(crate) fn new(configured: u64) -> Self {
         Self { configured, inputs: Mutex::default(), bytes: AtomicU64::new(configured), unreadable: Mutex::default() }
     }
@@ -91,7 +91,7 @@ impl LogLimit {
         }
     }
 
-    fn change(&self, change: impl FnOnce(&mut LimitInputs)) {
+    fn change(&self, change: impl FnOnce(&mut LogSizeLimitInputs)) {
         let mut inputs = self.inputs.lock();
         change(&mut inputs);
         let snapshot = inputs.exported.values().copied().fold(inputs.stored, u64::max);
@@ -114,11 +114,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::{LogLimit, NodeId};
+    use super::{LogSizeLimit, NodeId};
 
     #[test]
     pub(crate) fn a_small_volume_lowers_the_limit_whatever_the_snapshots_need() {
-        let limit = LogLimit::new(512 << 20);
+        let limit = LogSizeLimit::new(512 << 20);
         limit.set_exported(NodeId(2), Some(100 << 20), 0);
         for (space, expected) in [(None, 712), (Some(10_000), 712), (Some(200), 50), (Some(0), 8)] {
             limit.change(|inputs| inputs.space = space.map(|space: u64| space << 20));
@@ -128,7 +128,7 @@ pub(crate) mod tests {
 
     #[test]
     fn after_a_transfer_the_limit_falls_together_with_the_log() {
-        let limit = LogLimit::new(512 << 20);
+        let limit = LogSizeLimit::new(512 << 20);
         limit.set_exported(NodeId(2), Some(1_000 << 20), 0);
         for (log, expected) in [(1_800, 2_512), (900, 1_800), (1_000, 1_800), (200, 512)] {
             limit.set_exported(NodeId(2), None, log << 20);

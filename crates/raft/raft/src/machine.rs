@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 use std::sync::{Arc, Weak};
 
-use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
+use blockraft_driver::{ApplyError, BackgroundFlush, FlushError, SnapshotInstallError, StateMachine};
 use blockraft_log::{Anchor, LogReader};
 use blockraft_types::{Entry, EntryKind, LogIndex};
 use bytes::Bytes;
@@ -22,22 +22,22 @@ use crate::digest::DigestService;
 use crate::external::command::EncodedCommand;
 use crate::external::data::ExternalData;
 use crate::external::salvage::salvage;
-use crate::flusher::Flusher;
-use crate::observer::Measurement;
+use crate::flusher::StateFlusher;
+use crate::observer::MemberMeasurement;
 use crate::requests::stamp::Stamp;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::snapshot::{SnapshotReader, decode};
 use crate::state::AppReplica;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, RECEIVED, REPLACED, SNAPSHOT, if_found};
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 use crate::writes::WriteQueue;
 
-pub(crate) struct AppMachine<A: App> {
-    flusher: Arc<Flusher<A>>,
+pub(crate) struct AppStateMachine<A: App> {
+    flusher: Arc<StateFlusher<A>>,
     writes: Arc<WriteQueue<A::Reply>>,
     digests: Arc<DigestService>,
-    schema: Arc<Schema>,
+    schema: Arc<MemberTypeSchema>,
     log: Arc<dyn LogReader>,
     external: Option<ExternalData<A, A::Command>>,
     /// Whether this process has applied an entry of protocol 2.
@@ -45,9 +45,9 @@ pub(crate) struct AppMachine<A: App> {
 }
 
 /// The parts of a state machine that requests use directly, without the driver.
-pub(crate) struct MachineHandle<A> {
+pub(crate) struct StateMachineHandle<A> {
     /// Weak, so that a handle doesn't keep the directory of a stopped member locked.
-    pub(crate) flusher: Weak<Flusher<A>>,
+    pub(crate) flusher: Weak<StateFlusher<A>>,
     pub(crate) digests: Arc<DigestService>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct MachineHandle<A> {
 pub(crate) fn load<A: App>(
     app: &mut A,
     files: &dyn FileStore,
-    schema: &Schema,
+    schema: &MemberTypeSchema,
     log: &dyn LogReader,
 ) -> io::Result<Option<AppliedState>> {
     if if_found(checked_file::verify(files, REPLACED))?.is_some() {
@@ -77,7 +77,7 @@ pub(crate) fn load<A: App>(
 fn restore<A: App>(
     app: &mut A,
     files: &dyn FileStore,
-    schema: &Schema,
+    schema: &MemberTypeSchema,
     (log, passed): (&dyn LogReader, LogIndex),
     is_wanted: impl Fn() -> bool,
 ) -> io::Result<AppliedState> {
@@ -112,12 +112,12 @@ fn restore<A: App>(
     Ok(applied)
 }
 
-impl<A: App> AppMachine<A> {
+impl<A: App> AppStateMachine<A> {
     pub(crate) fn new(
         replica: AppReplica<A>,
-        flusher: Flusher<A>,
+        flusher: StateFlusher<A>,
         writes: Arc<WriteQueue<A::Reply>>,
-        schema: Arc<Schema>,
+        schema: Arc<MemberTypeSchema>,
         log: Arc<dyn LogReader>,
     ) -> Self {
         writes.skipped(replica.applied.executed(writes.own.node));
@@ -127,8 +127,8 @@ impl<A: App> AppMachine<A> {
         Self { flusher, writes, digests: Arc::default(), schema, log, external, has_entered_protocol_2: false.into() }
     }
 
-    pub(crate) fn handle(&self) -> MachineHandle<A> {
-        MachineHandle { flusher: Arc::downgrade(&self.flusher), digests: Arc::clone(&self.digests) }
+    pub(crate) fn handle(&self) -> StateMachineHandle<A> {
+        StateMachineHandle { flusher: Arc::downgrade(&self.flusher), digests: Arc::clone(&self.digests) }
     }
 
     /// Applies `entries` in one transaction, and then replies to this member's callers.
@@ -157,7 +157,7 @@ impl<A: App> AppMachine<A> {
                 if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
                     self.has_entered_protocol_2.store(true, Ordering::Relaxed);
                     // This entry may arrive before any status, and release 0.7.0 must not open the resulting state.
-                    let _repeated_after_a_status = Identity::raise_protocol(self.flusher.files.as_ref(), 2);
+                    let _repeated_after_a_status = StoredMemberIdentity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
                 let before = commands.len();
                 let is_own = batch.node == self.writes.own.node;
@@ -209,7 +209,7 @@ impl<A: App> AppMachine<A> {
 
     /// Once the file has its name, a start restores the state again. So `App::restore` needn't be atomic.
     fn install_received(&self) -> io::Result<Anchor> {
-        let Flusher { state, files, .. } = self.flusher.as_ref();
+        let StateFlusher { state, files, .. } = self.flusher.as_ref();
         state.change(|AppReplica { app, applied }| {
             self.schema.record_received(files.as_ref())?;
             if self.external.is_some() && app.local_snapshot().is_some() {
@@ -224,7 +224,7 @@ impl<A: App> AppMachine<A> {
     }
 }
 
-impl<A: App> StateMachine for AppMachine<A> {
+impl<A: App> StateMachine for AppStateMachine<A> {
     type Output = ();
 
     fn applied(&self) -> Anchor {
@@ -232,14 +232,14 @@ impl<A: App> StateMachine for AppMachine<A> {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
-        let _timer = self.flusher.observer.time(Measurement::Apply);
+        let _timer = self.flusher.observer.time(MemberMeasurement::Apply);
         // A transaction ends at a marker, because snapshots see only committed states.
         for part in entries.split_inclusive(|entry| batch::as_marker(entry).is_some()) {
             self.execute(part)?;
             if let Some(last) = part.last()
                 && let Some((requester, token)) = batch::as_marker(last)
             {
-                let Flusher { state, files, .. } = self.flusher.as_ref();
+                let StateFlusher { state, files, .. } = self.flusher.as_ref();
                 self.digests.marked(requester, token, || {
                     let frozen = state.freeze_as(A::fingerprint).map(|(_, snapshot)| snapshot);
                     (last.head.position.index, Arc::clone(files), frozen)
@@ -260,9 +260,9 @@ impl<A: App> StateMachine for AppMachine<A> {
         waiting.take_while(fits).count()
     }
 
-    fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
+    fn install(&mut self, anchor: Anchor) -> Result<(), SnapshotInstallError> {
         let installed = self.flusher.replace(|| self.install_received());
-        installed.map_err(|error| InstallError { index: anchor.position.index, source: error.into() })
+        installed.map_err(|error| SnapshotInstallError { index: anchor.position.index, source: error.into() })
     }
 
     /// Without a new snapshot, the result is the entry of the old snapshot, and the log keeps all later entries.

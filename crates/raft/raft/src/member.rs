@@ -12,14 +12,15 @@ use std::sync::Arc;
 use blockraft_driver::internal::ApplyQueue;
 use blockraft_driver::rollback_check::RolledBack;
 use blockraft_driver::{
-    ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, MembershipStatus, StartError,
-    StopReason,
+    ApplyMode, Driver, DriverConfig, DriverFutureOptions, DriverHandle, DriverParts, LogThread, MembershipStatus,
+    StartError, StopReason,
 };
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_peers::high_water_file::keep_marks;
 use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::{
-    GuardedOutbox, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
+    PeerRequests, RollbackGuard, RollbackGuardedOutbox, confirm_rounds, keep_addresses, report_condition_with,
+    set_addresses,
 };
 use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
@@ -36,48 +37,49 @@ use crate::external::lookup::snapshot_for;
 use crate::external::peers::{Peers, PendingResponses};
 use crate::external::responder::PeerResponder;
 use crate::external::store::SnapshotPurpose;
-use crate::flusher::Flusher;
-use crate::health::Health;
+use crate::flusher::StateFlusher;
+use crate::health::PeerHealthTracker;
 use crate::inbox::Inbox;
-use crate::lag::LagRule;
-use crate::log_limit::LogLimit;
-use crate::machine::AppMachine;
+use crate::lag::LeaderApplyLagLimit;
+use crate::log_limit::LogSizeLimit;
+use crate::machine::AppStateMachine;
 use crate::member_commands::keep_member_types;
 use crate::monitor::monitor;
 use crate::observing::report_statuses;
-use crate::opened_storage::{JoinedStorage, OpenedStorage};
-use crate::outbox::SparingOutbox;
+use crate::opened_storage::{OpenedStorage, StorageWithGroup};
+use crate::outbox::CommitNoticeFilter;
 use crate::policy::{MembershipPolicy, REDIAL_TIME};
 use crate::proposer::spawn_proposers;
 use crate::running_member::{RETRY_PAUSE, RunningMember};
-use crate::shared::{MemberPhase, MemberShared};
+use crate::shared::{MemberPhase, SharedMemberState};
 use crate::state::{AppReplica, AppState};
-use crate::storage::delays::{StorageWork, WorkCounter};
+use crate::storage::delays::{SimulatedWorkCounter, StorageWorkKind};
 use crate::storage::files::{FENCED, FileStore, HIGH_WATER_FILE, ROLLED_BACK, UNDONE, with_files};
 use crate::storage::identity::GROUP;
-use crate::tasks::Tasks;
-use crate::transfer::gate::{TransferGate, TransferState};
+use crate::tasks::ScopedTasks;
+use crate::transfer::gate::{SnapshotTransferGate, SnapshotTransferState};
 use crate::transfer::import::SnapshotImport;
 use crate::versions::Version;
 use crate::{bulk_lane, committed};
 
-pub(crate) struct Member<A: App> {
+pub(crate) struct MemberContext<A: App> {
     pub(crate) own: Peer,
     pub(crate) listed: BTreeMap<NodeId, PeerAddress>,
     pub(crate) config: DriverConfig,
     pub(crate) priority: i32,
     pub(crate) protocol: u32,
-    pub(crate) shared: Arc<MemberShared<A>>,
+    pub(crate) shared: Arc<SharedMemberState<A>>,
     pub(crate) files: Arc<dyn FileStore>,
-    pub(crate) transport: Arc<GuardedTransport>,
+    pub(crate) transport: Arc<AdmittedPeersTransport>,
     pub(crate) known: Arc<KnownMembers>,
     pub(crate) policy: Arc<MembershipPolicy>,
-    pub(crate) tasks: Tasks,
+    pub(crate) tasks: ScopedTasks,
 }
 
-type StartedDriver<A> = (DriverHandle<AppMachine<A>, TransferGate>, Pin<Box<dyn Future<Output = ()> + Send>>);
+type StartedDriver<A> =
+    (DriverHandle<AppStateMachine<A>, SnapshotTransferGate>, Pin<Box<dyn Future<Output = ()> + Send>>);
 
-impl<A: App> Member<A> {
+impl<A: App> MemberContext<A> {
     /// Runs the member. Returns why it stopped, once transport, log and application are closed.
     pub(crate) async fn run(self, opened: OpenedStorage<A>) -> Error {
         let writes = Arc::clone(&self.shared.writes);
@@ -107,7 +109,7 @@ impl<A: App> Member<A> {
         let fenced_by = opened.fenced_by;
         let store = opened.store.clone();
         let undone = opened.undone.clone();
-        let JoinedStorage { replica, log, log_state, active_membership, marks } =
+        let StorageWithGroup { replica, log, log_state, active_membership, marks } =
             self.blocking(move || opened.join(first, version, observer)).await??;
         if self.listed.len() == 1 && active_membership.members().count() > 1 {
             warn!(node = self.own.node.0, "list_names_no_other_member");
@@ -163,7 +165,8 @@ impl<A: App> Member<A> {
         genesis: Membership,
     ) -> Result<Error, Error> {
         let health =
-            Health::open(Version { app: replica.app.app_version(), protocol: self.protocol }, &self.files).await?;
+            PeerHealthTracker::open(Version { app: replica.app.app_version(), protocol: self.protocol }, &self.files)
+                .await?;
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
         let asked = tokio::select! {
             biased;
@@ -174,18 +177,28 @@ impl<A: App> Member<A> {
         if let Err(found) = asked {
             return Err(self.rolled_back(&found).await);
         }
-        let log_limit = Arc::new(LogLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
-        let transfers = Arc::new(TransferState::new(Arc::clone(&log_limit)));
-        let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
+        let log_limit = Arc::new(LogSizeLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
+        let transfers = Arc::new(SnapshotTransferState::new(Arc::clone(&log_limit)));
+        let outbox = Arc::new(CommitNoticeFilter::new(RollbackGuardedOutbox::new(Arc::clone(&guard))));
         let accepts_lists = snapshot_for(&replica.app, SnapshotPurpose::CatchUp).is_some();
         let files = Arc::clone(&self.files);
         let observer = Arc::clone(&self.shared.observer);
-        let flusher =
-            Flusher::new(&mut replica, Arc::clone(state), files, observer, log_limit, Arc::clone(&self.shared.schema));
+        let flusher = StateFlusher::new(
+            &mut replica,
+            Arc::clone(state),
+            files,
+            observer,
+            log_limit,
+            Arc::clone(&self.shared.schema),
+        );
         let writes = Arc::clone(&self.shared.writes);
         let schema = Arc::clone(&self.shared.schema);
         let reader = log.reader();
-        let lag_rule = LagRule::new(Arc::clone(&state.waits_for_reader), self.shared.request_timeout, self.config.tick);
+        let lag_rule = LeaderApplyLagLimit::new(
+            Arc::clone(&state.waits_for_reader),
+            self.shared.request_timeout,
+            self.config.tick,
+        );
         let parts = DriverParts {
             node: self.own.node,
             group: GROUP,
@@ -194,9 +207,9 @@ impl<A: App> Member<A> {
             log_sizes: Vec::new(),
             seed: self.own.boot.0,
             log,
-            outbox: Arc::<SparingOutbox>::clone(&outbox),
-            state_machine: AppMachine::new(replica, flusher, writes, schema, reader),
-            gate: TransferGate(Arc::clone(&transfers), self.own.node, lag_rule),
+            outbox: Arc::<CommitNoticeFilter>::clone(&outbox),
+            state_machine: AppStateMachine::new(replica, flusher, writes, schema, reader),
+            gate: SnapshotTransferGate(Arc::clone(&transfers), self.own.node, lag_rule),
         };
         let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts, Arc::clone(state)).await?;
@@ -260,9 +273,9 @@ impl<A: App> Member<A> {
 
     async fn start_driver(
         &self,
-        mut parts: DriverParts<AppMachine<A>, TransferGate>,
+        mut parts: DriverParts<AppStateMachine<A>, SnapshotTransferGate>,
         state: Arc<AppState<A>>,
-    ) -> Result<DriverHandle<AppMachine<A>, TransferGate>, Error> {
+    ) -> Result<DriverHandle<AppStateMachine<A>, SnapshotTransferGate>, Error> {
         let files = Arc::clone(&self.files);
         let replay = move || {
             parts.gate.0.log_limit.measure(&*files, 0);
@@ -277,24 +290,24 @@ impl<A: App> Member<A> {
         let start = move || -> Result<StartedDriver<A>, StartError> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
-                let options = FutureOptions::new(ApplyMode::Thread);
+                let options = DriverFutureOptions::new(ApplyMode::Thread);
                 let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
                 return Ok((driver, Box::pin(driver_loop)));
             }
             let now = || Instant::now().into_std();
             let timer = |at: std::time::Instant| sleep_until(at.into());
             let Some(delays) = delays else {
-                let options = FutureOptions::new(ApplyMode::InLoop).with_clock(now);
+                let options = DriverFutureOptions::new(ApplyMode::InLoop).with_clock(now);
                 let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
                 return Ok((driver, Box::pin(driver_loop)));
             };
             let queue = Arc::<ApplyQueue>::default();
-            let options = FutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(now);
+            let options = DriverFutureOptions::new(ApplyMode::Queue(Arc::clone(&queue))).with_clock(now);
             let (driver, driver_loop) = Driver::start_as_future_with(config, parts, options, timer)?;
-            let mut counter = WorkCounter::default();
+            let mut counter = SimulatedWorkCounter::default();
             let applies = queue.run(move |job| {
                 let work = counter.work_of(job);
-                if work != StorageWork::Flush {
+                if work != StorageWorkKind::Flush {
                     state.mark_busy();
                 }
                 delays.wait(work)
@@ -442,7 +455,7 @@ impl<A: App> Member<A> {
     }
 
     fn transport(&self) -> Arc<dyn Transport> {
-        Arc::<GuardedTransport>::clone(&self.transport)
+        Arc::<AdmittedPeersTransport>::clone(&self.transport)
     }
 
     fn listed_ids(&self) -> BTreeSet<NodeId> {

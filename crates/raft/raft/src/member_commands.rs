@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::external::peers::ErasedMember;
+use crate::external::peers::TypeErasedMember;
 use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::schema::members::MemberTypes;
-use crate::schema::{Schema, store_members};
+use crate::schema::{MemberTypeSchema, store_members};
 use crate::storage::files::{FileStore, with_files};
 use crate::upgrade::{LOOK_INTERVAL, REPORT_TIME};
 
@@ -63,11 +63,11 @@ impl<A: App> RunningMember<A> {
 /// Keeps the members' types in line with the membership, and stores them whenever they have changed.
 pub(crate) async fn keep_member_types<A: App>(
     running: Arc<RunningMember<A>>,
-    schema: Arc<Schema>,
+    schema: Arc<MemberTypeSchema>,
     files: Arc<dyn FileStore>,
 ) {
     let types = &schema.members;
-    // `Schema::record` has already stored this record. A later failure to store it is logged, and retried at the next
+    // `MemberTypeSchema::record` has already stored this record. A later failure to store it is logged, and retried at the next
     // change or start.
     let mut stored = types.record();
     loop {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use blockraft_transport::Transport;
 use blockraft_types::frames::{Frame, FrameKind, frame};
-use blockraft_types::{BootNonce, ChangeRefusal, LogIndex, NodeId, Term};
+use blockraft_types::{BootNonce, LogIndex, MembershipChangeRefusal, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
@@ -73,7 +73,7 @@ pub(crate) enum Message {
     },
     SetVotersResponse {
         token: u64,
-        refusal: Option<ChangeRefusal>,
+        refusal: Option<MembershipChangeRefusal>,
     },
     /// Precedes a running member's response to an inquiry.
     Types(ProgramTypes),

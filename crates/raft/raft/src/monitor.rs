@@ -11,9 +11,9 @@ use tracing::warn;
 use crate::app::App;
 use crate::leadership::Leadership;
 use crate::running_member::RunningMember;
-use crate::shared::MemberShared;
+use crate::shared::SharedMemberState;
 
-pub(crate) async fn monitor<A: App>(running: Arc<RunningMember<A>>, shared: Arc<MemberShared<A>>) {
+pub(crate) async fn monitor<A: App>(running: Arc<RunningMember<A>>, shared: Arc<SharedMemberState<A>>) {
     tokio::select! {
         biased;
         _ = running.driver.stopped() => {}
@@ -23,7 +23,7 @@ pub(crate) async fn monitor<A: App>(running: Arc<RunningMember<A>>, shared: Arc<
     shared.end_leadership();
 }
 
-async fn publish_leadership<A: App>(running: &RunningMember<A>, shared: &MemberShared<A>) {
+async fn publish_leadership<A: App>(running: &RunningMember<A>, shared: &SharedMemberState<A>) {
     let mut roles = running.roles.clone();
     roles.mark_changed();
     while roles.changed().await.is_ok() {

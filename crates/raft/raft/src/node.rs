@@ -12,14 +12,14 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::admission::kinds::CommandKind;
 use crate::app::App;
-use crate::batch::{COMMAND_BYTES_MAX, EncodedCall, command_too_large};
+use crate::batch::{COMMAND_BYTES_MAX, EncodedCallCommands, command_too_large};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
 use crate::running_member::RunningMember;
 use crate::schema::variants::kind_of;
-use crate::shared::MemberShared;
+use crate::shared::SharedMemberState;
 use crate::snapshot::{append_encoded, append_readable};
 use crate::storage::files::{FileStore, with_files};
 use crate::writes::CallReplies;
@@ -31,11 +31,11 @@ use crate::writes::CallReplies;
 pub struct RaftNode<A: App>(Arc<NodeHandle<A>>);
 
 struct NodeHandle<A: App> {
-    shared: Arc<MemberShared<A>>,
+    shared: Arc<SharedMemberState<A>>,
 }
 
 impl<A: App> RaftNode<A> {
-    pub(crate) fn new(shared: Arc<MemberShared<A>>) -> Self {
+    pub(crate) fn new(shared: Arc<SharedMemberState<A>>) -> Self {
         Self(Arc::new(NodeHandle { shared }))
     }
 
@@ -77,7 +77,7 @@ impl<A: App> RaftNode<A> {
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
         let call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
-        self.write_all(call.map(|call| call.map(|(call, needs)| (EncodedCall { extra_wait, ..call }, needs))))
+        self.write_all(call.map(|call| call.map(|(call, needs)| (EncodedCallCommands { extra_wait, ..call }, needs))))
     }
 
     /// Reads a state with all commands that any member acknowledged before this call: the read is linearizable.
@@ -292,13 +292,13 @@ impl<A: App> RaftNode<A> {
         self.0.shared.running().await.map(drop)
     }
 
-    pub(crate) fn shared(&self) -> &MemberShared<A> {
+    pub(crate) fn shared(&self) -> &SharedMemberState<A> {
         &self.0.shared
     }
 
     async fn timed_write(
         &self,
-        call: Result<(EncodedCall, CommandRequirements), Error>,
+        call: Result<(EncodedCallCommands, CommandRequirements), Error>,
     ) -> Result<CallReplies<A::Reply>, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
         timer.end(match call {
@@ -309,7 +309,7 @@ impl<A: App> RaftNode<A> {
 
     async fn write(
         &self,
-        (call, CommandRequirements { version, adds_blocks }): (EncodedCall, CommandRequirements),
+        (call, CommandRequirements { version, adds_blocks }): (EncodedCallCommands, CommandRequirements),
     ) -> Result<CallReplies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
@@ -348,7 +348,7 @@ impl<A: App> RaftNode<A> {
 
     async fn write_all(
         &self,
-        call: Option<Result<(EncodedCall, CommandRequirements), Error>>,
+        call: Option<Result<(EncodedCallCommands, CommandRequirements), Error>>,
     ) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
         let (mut replies, last) = self.timed_write(call).await?;
@@ -407,8 +407,8 @@ fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
     later: impl Iterator<Item = A::Command>,
-) -> Result<(EncodedCall, CommandRequirements), Error> {
-    let mut call = EncodedCall::new();
+) -> Result<(EncodedCallCommands, CommandRequirements), Error> {
+    let mut call = EncodedCallCommands::new();
     call.kind = append_command::<A>(&mut call, external, first)?;
     let mut needs = CommandRequirements::default().and(external, first);
     for command in later {
@@ -417,12 +417,12 @@ fn encode_call<A: App>(
         call.later_kinds.push(kind);
         needs = needs.and(external, &command);
     }
-    Ok((EncodedCall { adds_blocks: needs.adds_blocks, ..call }, needs))
+    Ok((EncodedCallCommands { adds_blocks: needs.adds_blocks, ..call }, needs))
 }
 
 /// Returns the kind of `command`. One that is too large is refused before it is copied.
 fn append_command<A: App>(
-    call: &mut EncodedCall,
+    call: &mut EncodedCallCommands,
     external: Option<&ExternalData<A, A::Command>>,
     command: &A::Command,
 ) -> Result<CommandKind, Error> {

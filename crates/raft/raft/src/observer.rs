@@ -23,7 +23,7 @@ use crate::health::PeerHealth;
 /// [`RaftNode::observe`](crate::RaftNode::observe).
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub enum Measurement<'a> {
+pub enum MemberMeasurement<'a> {
     /// The member's state. Reported during `observe`, every second, whenever the role, the term or the leader changes,
     /// and when the member stops. These reports never overlap.
     Status(&'a MemberStatus),
@@ -47,7 +47,7 @@ pub enum Measurement<'a> {
     Stop(ErrorKind),
 }
 
-/// The calls that [`Measurement::Request`] reports.
+/// The calls that [`MemberMeasurement::Request`] reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RequestKind {
@@ -69,7 +69,7 @@ pub enum RequestOutcome {
     Cancelled,
 }
 
-/// The value of [`Measurement::Status`].
+/// The value of [`MemberMeasurement::Status`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct MemberStatus {
@@ -121,7 +121,7 @@ pub(crate) struct ObserverSlot {
     stop: Mutex<StopReportState>,
 }
 
-type ObserverFn = Box<dyn Fn(Measurement<'_>) + Send + Sync>;
+type ObserverFn = Box<dyn Fn(MemberMeasurement<'_>) + Send + Sync>;
 
 #[derive(Default, PartialEq, Eq)]
 enum StopReportState {
@@ -158,11 +158,11 @@ impl ObserverSlot {
             status.stats.leader = None;
             status.peers = Vec::new();
         }
-        self.report(Measurement::Status(&status));
+        self.report(MemberMeasurement::Status(&status));
     }
 
     /// Returns a timer that reports the elapsed time when it is dropped.
-    pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> MeasurementTimer<'_> {
+    pub(crate) fn time(&self, measurement: fn(Duration) -> MemberMeasurement<'static>) -> MeasurementTimer<'_> {
         MeasurementTimer { observer: self, start: self.now(), measurement }
     }
 
@@ -175,7 +175,7 @@ impl ObserverSlot {
     }
 
     /// Reports are made in destructors, where a second panic would abort the process.
-    pub(crate) fn report(&self, measurement: Measurement<'_>) {
+    pub(crate) fn report(&self, measurement: MemberMeasurement<'_>) {
         if let Some(function) = self.function.get() {
             let _shown_by_the_panic_hook = catch_unwind(AssertUnwindSafe(|| function(measurement)));
         }
@@ -184,7 +184,7 @@ impl ObserverSlot {
 
 impl WriteTimer for ObserverSlot {
     fn time_write<R>(&self, write: impl FnOnce() -> R) -> R {
-        let _timer = self.time(Measurement::LogSync);
+        let _timer = self.time(MemberMeasurement::LogSync);
         write()
     }
 }
@@ -198,7 +198,7 @@ impl fmt::Debug for ObserverSlot {
 pub(crate) struct MeasurementTimer<'a> {
     observer: &'a ObserverSlot,
     start: Option<Instant>,
-    measurement: fn(Duration) -> Measurement<'static>,
+    measurement: fn(Duration) -> MemberMeasurement<'static>,
 }
 
 impl Drop for MeasurementTimer<'_> {
@@ -229,7 +229,7 @@ impl Drop for RequestTimer<'_> {
         if let Some(start) = self.start {
             let kind = self.kind;
             let outcome = self.outcome;
-            self.observer.report(Measurement::Request { kind, outcome, time: start.elapsed() });
+            self.observer.report(MemberMeasurement::Request { kind, outcome, time: start.elapsed() });
         }
     }
 }

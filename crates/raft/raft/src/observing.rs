@@ -8,9 +8,9 @@ use tokio::time::sleep;
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::node::RaftNode;
-use crate::observer::Measurement;
+use crate::observer::MemberMeasurement;
 use crate::running_member::RunningMember;
-use crate::shared::MemberShared;
+use crate::shared::SharedMemberState;
 
 impl<A: App> RaftNode<A> {
     /// Calls `observer` with each of this member's measurements from now on. `blockraft-raft-metrics` uses this to feed
@@ -23,7 +23,7 @@ impl<A: App> RaftNode<A> {
     /// # Errors
     /// [`ErrorKind::Invalid`] if the member already has an observer.
     #[doc(alias = "metrics")]
-    pub fn observe(&self, observer: impl Fn(Measurement<'_>) + Send + Sync + 'static) -> Result<(), Error> {
+    pub fn observe(&self, observer: impl Fn(MemberMeasurement<'_>) + Send + Sync + 'static) -> Result<(), Error> {
         let shared = self.shared();
         if !shared.observer.attach(Box::new(observer)) {
             return Err(ErrorKind::Invalid.saying("this member already has an observer"));
@@ -35,7 +35,7 @@ impl<A: App> RaftNode<A> {
 }
 
 /// Runs in the driver's task, so it sees each role that the driver has when it yields.
-pub(crate) async fn report_statuses<A: App>(running: Arc<RunningMember<A>>, shared: Arc<MemberShared<A>>) {
+pub(crate) async fn report_statuses<A: App>(running: Arc<RunningMember<A>>, shared: Arc<SharedMemberState<A>>) {
     shared.observer.attached.notified().await;
     let mut roles = running.roles.clone();
     loop {

@@ -18,16 +18,16 @@ use tracing::{info, warn};
 use crate::app::{App, Database};
 use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind, failed, lost};
-use crate::external::attachment::{NewMember, mark_new};
+use crate::external::attachment::{NewMemberInfo, mark_new};
 use crate::external::lookup::{StoreLimits, attach, group_name, store_of};
 use crate::external::store::ExternalStore;
 use crate::machine::load;
 use crate::observer::ObserverSlot;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::state::AppReplica;
 use crate::storage::checked_file::unreadable;
 use crate::storage::files::{FENCED, FROM_BACKUP, FileStore, HIGH_WATER_FILE, RESTORING, SNAPSHOT, UNDONE, if_found};
-use crate::storage::identity::{GROUP, Identity};
+use crate::storage::identity::{GROUP, StoredMemberIdentity};
 use crate::versions::Version;
 use crate::{backup, recovery, versions};
 
@@ -50,8 +50,8 @@ pub(crate) struct OpenedStorage<A> {
     pub(crate) app: A,
     applied: Option<AppliedState>,
     log: Box<dyn LogStore>,
-    imported: Option<backup::Imported>,
-    schema: Arc<Schema>,
+    imported: Option<backup::VerifiedBackup>,
+    schema: Arc<MemberTypeSchema>,
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
     limits: StoreLimits,
     takes_over_store: bool,
@@ -63,12 +63,12 @@ pub(crate) struct OpenedStorage<A> {
     pub(crate) fenced_by: Option<NodeId>,
     /// The members whose fences were lifted.
     pub(crate) undone: BTreeSet<NodeId>,
-    pub(crate) identity: Identity,
+    pub(crate) identity: StoredMemberIdentity,
     pub(crate) files: Arc<dyn FileStore>,
 }
 
 /// A storage from which a driver can start.
-pub(crate) struct JoinedStorage<A> {
+pub(crate) struct StorageWithGroup<A> {
     pub(crate) replica: AppReplica<A>,
     pub(crate) log: LogThread,
     pub(crate) log_state: LogState,
@@ -82,9 +82,9 @@ impl<A: App> OpenedStorage<A> {
         mut app: A,
         files: Arc<dyn FileStore>,
         log: Box<dyn LogStore>,
-        new: Identity,
+        new: StoredMemberIdentity,
         origin: &GroupOrigin,
-        schema: Arc<Schema>,
+        schema: Arc<MemberTypeSchema>,
         limits: StoreLimits,
     ) -> Result<Self, Error> {
         if app.database().is_some_and(Database::is_block_list) && !app.snapshot().is_of_block_list {
@@ -94,7 +94,7 @@ impl<A: App> OpenedStorage<A> {
             ));
         }
         let mut opened = Self {
-            identity: Identity::open(files.as_ref(), log.as_ref(), new)?,
+            identity: StoredMemberIdentity::open(files.as_ref(), log.as_ref(), new)?,
             store: store_of(&app),
             app,
             applied: None,
@@ -122,7 +122,7 @@ impl<A: App> OpenedStorage<A> {
         let files = self.files.as_ref();
         let has_group = self.identity.genesis.is_some();
         if has_group {
-            // An older program must be refused before it restores a snapshot. `Versions::open` reports an unreadable
+            // An older program must be refused before it restores a snapshot. `GroupVersionTracker::open` reports an unreadable
             // file.
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
             self.schema.check_stored(files)?;
@@ -200,7 +200,7 @@ impl<A: App> OpenedStorage<A> {
     /// Why this member must not bootstrap a new group, if an option or stored evidence forbids it, and what the
     /// operator can do.
     fn veto(&self, origin: &GroupOrigin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
-        let member = NewMember { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
+        let member = NewMemberInfo { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
         if let Some(objection) = self.objection_of_store(&member)? {
             return Ok(Some(objection));
         }
@@ -224,12 +224,12 @@ impl<A: App> OpenedStorage<A> {
     /// Refuses the store of another group, before the storage records this one.
     fn check_store_for(&self, genesis: &Membership) -> Result<(), Error> {
         let group = Some(group_name(genesis).map_err(failed("computing the group's name"))?);
-        let member = NewMember { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
+        let member = NewMemberInfo { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
         let Some(objection) = self.objection_of_store(&member)? else { return Ok(()) };
         Err(ErrorKind::Invalid.saying(format_args!("{} can't join its group: {objection}", self.files)))
     }
 
-    fn objection_of_store(&self, member: &NewMember) -> Result<Option<String>, Error> {
+    fn objection_of_store(&self, member: &NewMemberInfo) -> Result<Option<String>, Error> {
         let Some(store) = &self.store else { return Ok(None) };
         store.objection(member).map_err(failed(format!("opening the block store of {}", self.files)))
     }
@@ -270,7 +270,7 @@ impl<A: App> OpenedStorage<A> {
         genesis: Membership,
         version: Version,
         observer: Arc<ObserverSlot>,
-    ) -> Result<JoinedStorage<A>, Error> {
+    ) -> Result<StorageWithGroup<A>, Error> {
         let is_new = self.identity.genesis.is_none();
         if is_new {
             self.check_store_for(&genesis)?;
@@ -308,7 +308,7 @@ impl<A: App> OpenedStorage<A> {
         let log = Box::new(TimedLog::new(log, observer));
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let log = log.map_err(failed(format!("opening the log in {files}")))?;
-        Ok(JoinedStorage {
+        Ok(StorageWithGroup {
             replica: AppReplica { app, applied },
             log,
             log_state,

@@ -8,15 +8,15 @@
 use std::collections::BTreeMap;
 
 use blockraft_driver::{Outbox, SendOutcome};
-use blockraft_peers::GuardedOutbox;
+use blockraft_peers::RollbackGuardedOutbox;
 use blockraft_types::message::ReadRound;
 use blockraft_types::{GroupId, Message, NodeId, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 #[derive(Debug)]
-pub(crate) struct SparingOutbox {
-    outbox: GuardedOutbox,
+pub(crate) struct CommitNoticeFilter {
+    outbox: RollbackGuardedOutbox,
     followers: Mutex<BTreeMap<NodeId, FollowerNotices>>,
 }
 
@@ -27,8 +27,8 @@ struct FollowerNotices {
     notices: u32,
 }
 
-impl SparingOutbox {
-    pub(crate) fn new(outbox: GuardedOutbox) -> Self {
+impl CommitNoticeFilter {
+    pub(crate) fn new(outbox: RollbackGuardedOutbox) -> Self {
         Self { outbox, followers: Mutex::default() }
     }
 
@@ -38,7 +38,7 @@ impl SparingOutbox {
     }
 }
 
-impl Outbox for SparingOutbox {
+impl Outbox for CommitNoticeFilter {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         if let Message::Heartbeat(heartbeat) = &message {
             let mut followers = self.followers.lock();

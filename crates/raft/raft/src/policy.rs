@@ -90,19 +90,19 @@ impl IdentityPolicy for MembershipPolicy {
 /// A transport reports a refusal only to the end that dialled, and a wiped member that lists only itself dials nobody.
 /// Later connections are refused at once, since each would displace a connection of the real member.
 #[derive(Debug)]
-pub(crate) struct LatePolicy {
+pub(crate) struct DelayedRefusalPolicy {
     policy: Arc<MembershipPolicy>,
     /// By member: the last process with another incarnation, and the time of its first connection.
     met: Mutex<BTreeMap<NodeId, (Peer, Instant)>>,
 }
 
-impl LatePolicy {
+impl DelayedRefusalPolicy {
     pub(crate) fn new(policy: Arc<MembershipPolicy>) -> Self {
         Self { policy, met: Mutex::default() }
     }
 }
 
-impl IdentityPolicy for LatePolicy {
+impl IdentityPolicy for DelayedRefusalPolicy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         let verdict = self.policy.admit(peer);
         if verdict != Err(IdentityRefusal::OtherIncarnation) {

@@ -7,7 +7,7 @@ use blockraft_driver::forwarding::{ForwardRoute, forward_result_of};
 use blockraft_driver::{CommittedProposal, ProposeError, RoleStatus};
 use blockraft_peers::RetrySafety;
 use blockraft_types::Term;
-use blockraft_types::frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, ProposalRejection};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -19,12 +19,12 @@ use crate::app::App;
 use crate::message::Message;
 use crate::requests::horizon::RetentionHorizon;
 use crate::running_member::{RETRY_PAUSE, RunningMember};
-use crate::tasks::Tasks;
+use crate::tasks::ScopedTasks;
 use crate::writes::{OutgoingBatch, WriteQueue};
 
 /// Starts one sender task for each batch that may be in flight, and the task that reports the backlog.
 pub(crate) fn spawn_proposers<A: App>(
-    tasks: &Tasks,
+    tasks: &ScopedTasks,
     running: &Arc<RunningMember<A>>,
     writes: &Arc<WriteQueue<A::Reply>>,
 ) {
@@ -76,7 +76,7 @@ async fn propose_batches<A: App>(
             _ = settled => back_off = BackOff::default(),
             refusal = send_until_refused(&running, &body, time_needed, || writes.is_awaited(sequence)) => {
                 match refusal {
-                    Some(reason) => writes.refused(sequence, reason == NotProposed::Overloaded),
+                    Some(reason) => writes.refused(sequence, reason == ProposalRejection::Overloaded),
                     None => writes.forget(sequence),
                 }
                 roles.lock().mark_changed();
@@ -120,7 +120,7 @@ pub(crate) async fn send_until_refused<A: App>(
     body: &Bytes,
     time_needed: Duration,
     is_awaited: impl Fn() -> bool,
-) -> Option<NotProposed> {
+) -> Option<ProposalRejection> {
     let mut is_in_doubt = false;
     let mut resend_after = FIRST_RESEND_AFTER.max(time_needed);
     let mut back_off = BackOff::default();
@@ -135,7 +135,7 @@ pub(crate) async fn send_until_refused<A: App>(
                 }
                 response.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
             }
-            ForwardRoute::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
+            ForwardRoute::Nowhere => ForwardResult::NotProposed { reason: ProposalRejection::NotLeader, leader: None },
         };
         let refusal = match result {
             ForwardResult::Committed { position, .. } => {
@@ -175,8 +175,8 @@ fn result_of(proposed: Result<CommittedProposal<()>, ProposeError>) -> ForwardRe
 struct BackOff(Duration);
 
 impl BackOff {
-    async fn wait<A: App>(&mut self, running: &RunningMember<A>, refusal: Option<NotProposed>) {
-        let longest = if refusal == Some(NotProposed::Overloaded) { BACK_OFF_MAX } else { RETRY_PAUSE };
+    async fn wait<A: App>(&mut self, running: &RunningMember<A>, refusal: Option<ProposalRejection>) {
+        let longest = if refusal == Some(ProposalRejection::Overloaded) { BACK_OFF_MAX } else { RETRY_PAUSE };
         // Cap the pause, so that a waiting command gets several attempts before its timeout.
         self.0 = (2 * self.0).min(longest).min(running.request_timeout / 4).max(RETRY_PAUSE);
         let mut roles = running.roles.clone();

@@ -13,7 +13,7 @@
 use core::fmt;
 use std::collections::BTreeSet;
 
-use blockraft_driver::forced_recovery::{self, RecoveryPlan, SurvivorState};
+use blockraft_driver::forced_recovery::{self, ForcedRecoveryPlan, SurvivorState};
 use blockraft_driver::{PersistedState, restore};
 use blockraft_log::{LogState, LogStore};
 use blockraft_types::NodeId;
@@ -22,12 +22,12 @@ use tracing::warn;
 use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind, failed, unrestorable};
 use crate::storage::files::FileStore;
-use crate::storage::identity::{GROUP, Identity};
+use crate::storage::identity::{GROUP, StoredMemberIdentity};
 
 /// Removes the `lost` members with one atomic write to the log, unless they are removed already.
 pub(crate) fn force(
     lost: &BTreeSet<NodeId>,
-    identity: &Identity,
+    identity: &StoredMemberIdentity,
     applied: &AppliedState,
     (store, log): (&mut dyn LogStore, LogState),
     files: &dyn FileStore,
@@ -52,7 +52,7 @@ pub(crate) fn force(
             "only one member can remain; if no quorum is left, stop member {other} and name it too"
         )));
     }
-    let RecoveryPlan::Append(succession) = survivor_state.plan(lost).map_err(refused)? else { return Ok(()) };
+    let ForcedRecoveryPlan::Append(succession) = survivor_state.plan(lost).map_err(refused)? else { return Ok(()) };
     let reader = store.reader();
     let applied = applied.anchor();
     restore(PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })

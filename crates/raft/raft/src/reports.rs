@@ -5,7 +5,7 @@ use core::convert::Infallible;
 use core::time::Duration;
 use std::io;
 
-use blockraft_peers::Outages;
+use blockraft_peers::MemberOutages;
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, timeout};
@@ -14,13 +14,13 @@ use tracing::warn;
 use crate::announcement::VersionAnnouncement;
 use crate::app::App;
 use crate::error::Error;
-use crate::external::peers::{BoxFuture, ErasedMember};
+use crate::external::peers::{BoxFuture, TypeErasedMember};
 use crate::health::{PeerContact, PeerHealth, PeerReport};
 use crate::message::{Message, StatusMessage, TransferFailure};
 use crate::running_member::RunningMember;
 use crate::versions::Version;
 
-impl<A: App> ErasedMember for RunningMember<A> {
+impl<A: App> TypeErasedMember for RunningMember<A> {
     fn transport(&self) -> &dyn Transport {
         self.transport.as_ref()
     }
@@ -156,7 +156,7 @@ impl<A: App> RunningMember<A> {
     }
 
     async fn keep_reporting(&self) -> Infallible {
-        let mut outages = Outages::default();
+        let mut outages = MemberOutages::default();
         loop {
             // The status is sent to all peers, not only to members: a new member may not know the current membership
             // yet.

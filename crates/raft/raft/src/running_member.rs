@@ -7,37 +7,39 @@ use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_log::Anchor;
-use blockraft_peers::{MembersError, PeerRequests, ReadIndexRequester, VoterGoal};
+use blockraft_peers::{MemberChangeError, PeerRequests, ReadIndexRequester, RequestedVoters};
 use blockraft_transport::{Peer, PeerAddress, Transport};
-use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
+use blockraft_types::{
+    BootNonce, Incarnation, LogIndex, Membership, MembershipChange, MembershipChangeRefusal, NodeId,
+};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, cause_in_parentheses, unavailable};
 use crate::external::store::ExternalStore;
-use crate::flusher::Flusher;
-use crate::health::Health;
-use crate::machine::{AppMachine, MachineHandle};
+use crate::flusher::StateFlusher;
+use crate::health::PeerHealthTracker;
+use crate::machine::{AppStateMachine, StateMachineHandle};
 use crate::message::TransferFailure;
-use crate::outbox::SparingOutbox;
+use crate::outbox::CommitNoticeFilter;
 use crate::state::AppState;
-use crate::transfer::gate::{TransferGate, TransferState};
+use crate::transfer::gate::{SnapshotTransferGate, SnapshotTransferState};
 use crate::versions::Version;
 
 pub(crate) struct RunningMember<A: App> {
-    pub(crate) driver: DriverHandle<AppMachine<A>, TransferGate>,
+    pub(crate) driver: DriverHandle<AppStateMachine<A>, SnapshotTransferGate>,
     pub(crate) roles: watch::Receiver<RoleStatus>,
-    pub(crate) requests: PeerRequests<AppMachine<A>, TransferGate>,
+    pub(crate) requests: PeerRequests<AppStateMachine<A>, SnapshotTransferGate>,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) outbox: Arc<SparingOutbox>,
+    pub(crate) outbox: Arc<CommitNoticeFilter>,
     pub(crate) state: Arc<AppState<A>>,
-    pub(crate) transfers: Arc<TransferState>,
+    pub(crate) transfers: Arc<SnapshotTransferState>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexRequester>,
     /// The nodes without a group that send inquiries, each with the lowest versions that it can have.
     pub(crate) newcomers: broadcast::Sender<(Peer, Version)>,
-    pub(crate) machine: MachineHandle<A>,
-    pub(crate) health: Health,
+    pub(crate) machine: StateMachineHandle<A>,
+    pub(crate) health: PeerHealthTracker,
     pub(crate) request_timeout: Duration,
     pub(crate) boot: BootNonce,
     /// `None` for an application without a block store.
@@ -92,7 +94,7 @@ impl<A: App> RunningMember<A> {
     }
 
     /// Writes a snapshot, or syncs the database. `None` if the database has deferred the sync. This call blocks.
-    pub(crate) fn save(&self, flusher: &Flusher<A>) -> io::Result<Option<Anchor>> {
+    pub(crate) fn save(&self, flusher: &StateFlusher<A>) -> io::Result<Option<Anchor>> {
         let stop = |error: &io::Error| {
             self.driver.fail_member(Arc::new(ErrorKind::Failed.because("syncing the database", error)));
         };
@@ -152,7 +154,7 @@ impl<A: App> RunningMember<A> {
 
     async fn promote(&self, node: NodeId) -> Result<(), Error> {
         timeout(self.request_timeout, self.refresh_membership()).await.map_err(|_| unavailable())?;
-        self.change_voters(&VoterGoal::Promote(node)).await
+        self.change_voters(&RequestedVoters::Promote(node)).await
     }
 
     pub(crate) fn is_connected(&self, node: NodeId) -> bool {
@@ -181,7 +183,7 @@ impl<A: App> RunningMember<A> {
         self.change(&removal).await.map_err(change_error)
     }
 
-    async fn change(&self, change: &MembershipChange) -> Result<(), MembersError> {
+    async fn change(&self, change: &MembershipChange) -> Result<(), MemberChangeError> {
         self.requests.change_members(change, self.request_timeout).await.map(drop)
     }
 
@@ -192,7 +194,9 @@ impl<A: App> RunningMember<A> {
         match membership.incarnation(node) {
             Some(incarnation) => return self.check_address(node, incarnation, address).await.map(|()| incarnation),
             None if node < membership.next_id() => {
-                return Err(ErrorKind::Invalid.saying(ChangeRefusal::IdUsed { node, next: membership.next_id() }));
+                return Err(
+                    ErrorKind::Invalid.saying(MembershipChangeRefusal::IdUsed { node, next: membership.next_id() })
+                );
             }
             None => {}
         }
@@ -246,10 +250,10 @@ impl<A: App> RunningMember<A> {
     }
 }
 
-pub(crate) fn change_error(error: MembersError) -> Error {
+pub(crate) fn change_error(error: MemberChangeError) -> Error {
     let kind = match error {
-        MembersError::Refused(_) => ErrorKind::Invalid,
-        MembersError::Stopping => ErrorKind::Stopped,
+        MemberChangeError::Refused(_) => ErrorKind::Invalid,
+        MemberChangeError::Stopping => ErrorKind::Stopped,
         _ => ErrorKind::Unavailable,
     };
     kind.saying(error)

@@ -31,7 +31,7 @@ use tracing::warn;
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::schema::members::{MEMBER_TYPES, MemberTypes, MemberTypesRecord};
-use crate::schema::notes::ReceivedTypes;
+use crate::schema::notes::ReceivedSnapshotTypes;
 use crate::schema::shape::Shape;
 use crate::schema::types::{ProgramTypes, StoredType, TypeChange, unless_accepted};
 use crate::snapshot::Snapshot;
@@ -39,13 +39,13 @@ use crate::storage::checked_file;
 use crate::storage::files::{FileStore, if_found};
 
 /// The types of one member.
-pub(crate) struct Schema {
+pub(crate) struct MemberTypeSchema {
     /// Includes the removed variants of earlier programs.
     types: Mutex<ProgramTypes>,
     pub(crate) members: MemberTypes,
     accepted: Vec<String>,
-    check: TypeCheck,
-    received: Mutex<ReceivedTypes>,
+    check: TypeCheckMode,
+    received: Mutex<ReceivedSnapshotTypes>,
     /// The peers whose types a member without a group has compared with its own.
     compared: Mutex<BTreeSet<NodeId>>,
     /// The kinds of data that were logged as unchecked.
@@ -53,18 +53,18 @@ pub(crate) struct Schema {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TypeCheck {
+pub(crate) enum TypeCheckMode {
     On,
     /// No type is traced or compared, and all records match every type.
     Off,
 }
 
-impl Schema {
+impl MemberTypeSchema {
     /// `accepted` has the ids of the changes that the user allows.
-    pub(crate) fn new<A: App>(app: &A, check: TypeCheck, accepted: Vec<String>) -> Self {
+    pub(crate) fn new<A: App>(app: &A, check: TypeCheckMode, accepted: Vec<String>) -> Self {
         let types = match check {
-            TypeCheck::On => ProgramTypes { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
-            TypeCheck::Off => ProgramTypes { command: StoredType::untraced::<A::Command>(), reply: None },
+            TypeCheckMode::On => ProgramTypes { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
+            TypeCheckMode::Off => ProgramTypes { command: StoredType::untraced::<A::Command>(), reply: None },
         };
         Self {
             types: Mutex::new(types),
@@ -111,18 +111,18 @@ impl Schema {
 
     /// Whether the types of `peer` have yet to arrive, before this member may join its group.
     pub(crate) fn awaits_types(&self, peer: NodeId) -> bool {
-        self.check == TypeCheck::On && !self.compared.lock().contains(&peer)
+        self.check == TypeCheckMode::On && !self.compared.lock().contains(&peer)
     }
 
     fn log_unchecked(&self, data: &'static str, source: impl Display) {
-        if self.check == TypeCheck::On && self.unchecked.lock().insert(data) {
+        if self.check == TypeCheckMode::On && self.unchecked.lock().insert(data) {
             warn!(data, %source, "types_not_compared");
         }
     }
 
     /// Compares the program with the one that wrote the data in `source`.
     fn check(&self, old: &ProgramTypes, source: &str) -> Result<(), Error> {
-        if self.check == TypeCheck::Off {
+        if self.check == TypeCheckMode::Off {
             return Ok(());
         }
         if old.command.is_untraced() {

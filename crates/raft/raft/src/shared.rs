@@ -12,17 +12,17 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
-use crate::observer::{Measurement, MemberStatus, ObserverSlot, StoreStatus};
+use crate::observer::{MemberMeasurement, MemberStatus, ObserverSlot, StoreStatus};
 use crate::running_member::RunningMember;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::writes::WriteQueue;
 
-pub(crate) struct MemberShared<A: App> {
+pub(crate) struct SharedMemberState<A: App> {
     pub(crate) phase: watch::Sender<MemberPhase<A>>,
     pub(crate) writes: Arc<WriteQueue<A::Reply>>,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) observer: Arc<ObserverSlot>,
-    pub(crate) schema: Arc<Schema>,
+    pub(crate) schema: Arc<MemberTypeSchema>,
     pub(crate) external: Option<ExternalData<A, A::Command>>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
@@ -34,11 +34,11 @@ pub(crate) enum MemberPhase<A: App> {
     Stopped(Error, RaftStats),
 }
 
-impl<A: App> MemberShared<A> {
+impl<A: App> SharedMemberState<A> {
     pub(crate) fn new(
         own: Peer,
         request_timeout: Duration,
-        schema: Arc<Schema>,
+        schema: Arc<MemberTypeSchema>,
         external: Option<ExternalData<A, A::Command>>,
     ) -> Self {
         let phase = watch::Sender::new(MemberPhase::Starting);
@@ -164,19 +164,19 @@ impl<A: App> MemberShared<A> {
 }
 
 /// Publishes why the member stopped when dropped, and so also after a panic or the end of the runtime.
-pub(crate) struct StopNotice<A: App> {
-    pub(crate) shared: Arc<MemberShared<A>>,
+pub(crate) struct StopReasonPublisher<A: App> {
+    pub(crate) shared: Arc<SharedMemberState<A>>,
     pub(crate) reason: Error,
 }
 
-impl<A: App> Drop for StopNotice<A> {
+impl<A: App> Drop for StopReasonPublisher<A> {
     fn drop(&mut self) {
         let mut stats = self.shared.stats();
         stats.state = Role::Learner;
         stats.leader = None;
         self.shared.end_leadership();
         self.shared.report_stop();
-        self.shared.observer.report(Measurement::Stop(self.reason.kind()));
+        self.shared.observer.report(MemberMeasurement::Stop(self.reason.kind()));
         self.shared.writes.close(&self.reason);
         self.shared.phase.send_replace(MemberPhase::Stopped(self.reason.clone(), stats));
     }

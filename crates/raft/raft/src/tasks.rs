@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 /// Starts futures within a call of [`run`](Self::run).
 #[derive(Clone)]
-pub struct Tasks(Weak<Mutex<RunQueue>>);
+pub struct ScopedTasks(Weak<Mutex<RunQueue>>);
 
 #[derive(Default)]
 struct RunQueue {
@@ -29,7 +29,7 @@ struct RunQueue {
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-impl Tasks {
+impl ScopedTasks {
     /// Runs `main` and all that it spawns. The end of `main` drops the other futures.
     pub async fn run<F: Future>(main: impl FnOnce(Self) -> F) -> F::Output {
         let schedule = Arc::new(Mutex::new(RunQueue { woken: vec![MAIN], ..RunQueue::default() }));
@@ -91,15 +91,15 @@ impl Tasks {
     }
 }
 
-impl fmt::Debug for Tasks {
+impl fmt::Debug for ScopedTasks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tasks").finish_non_exhaustive()
+        f.debug_struct("ScopedTasks").finish_non_exhaustive()
     }
 }
 
 /// The waker of one future.
 struct TaskWaker {
-    tasks: Tasks,
+    tasks: ScopedTasks,
     id: u64,
 }
 

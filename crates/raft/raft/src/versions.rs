@@ -16,9 +16,9 @@ use crate::error::{Error, ErrorKind};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, if_found, with_files};
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 
-pub(crate) struct Versions {
+pub(crate) struct GroupVersionTracker {
     pub(crate) own: Version,
     /// Notified when a status may have changed the group's versions.
     pub(crate) reported: Notify,
@@ -66,11 +66,11 @@ impl Version {
     }
 }
 
-impl Versions {
+impl GroupVersionTracker {
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
         // The peers know the versions too, so a damaged file needn't stop the member.
         let app = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
-        let identity = with_files(files, Identity::load).await.inspect_err(not_kept);
+        let identity = with_files(files, StoredMemberIdentity::load).await.inspect_err(not_kept);
         let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
         own.require(stored)?;
         let files = Arc::downgrade(files);
@@ -121,7 +121,7 @@ impl Versions {
     /// Stores `group` and puts it into effect. If it can't be stored, returns the time after which to try again.
     pub(crate) async fn adopt(&self, group: Version) -> Option<Duration> {
         let store = move |files: &dyn FileStore| {
-            Identity::raise_protocol(files, group.protocol).and_then(|()| store(files, group.app))
+            StoredMemberIdentity::raise_protocol(files, group.protocol).and_then(|()| store(files, group.app))
         };
         let stored = with_files(&self.files.upgrade()?, store).await;
         self.group.raise(group);

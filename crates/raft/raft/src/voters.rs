@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_peers::{MembersError, MembersObstacle, VoterGoal, VoterLink, VotersError};
-use blockraft_types::{ChangeRefusal, LogIndex, NodeId};
+use blockraft_peers::{
+    MemberChangeBlocker, MemberChangeError, RequestedVoters, VoterChangeError, VoterChangeForwarder,
+};
+use blockraft_types::{LogIndex, MembershipChangeRefusal, NodeId};
 use tokio::time::timeout;
 
 use crate::app::App;
@@ -31,7 +33,7 @@ impl<A: App> RaftNode<A> {
         let mut promoted = ids.clone();
         promoted.retain(|id| !running.membership().is_voter(*id));
         let earlier = running.transfer_failures_of(&promoted);
-        let goal = VoterGoal::Exactly(ids);
+        let goal = RequestedVoters::Exactly(ids);
         tokio::select! {
             biased;
             changed = self.until_stopped(running.change_voters(&goal)) => changed,
@@ -51,13 +53,13 @@ impl<A: App> RaftNode<A> {
     /// begun: repeat the call.
     #[doc(alias = "demote_voter", alias = "DemoteVoter")]
     pub async fn demote_member(&self, id: NodeId) -> Result<(), Error> {
-        self.until_stopped(self.with_fresh_membership().await?.change_voters(&VoterGoal::Demote(id))).await
+        self.until_stopped(self.with_fresh_membership().await?.change_voters(&RequestedVoters::Demote(id))).await
     }
 }
 
 impl<A: App> RunningMember<A> {
     /// Returns once a committed configuration meets `goal`. This member's configuration must be fresh.
-    pub(crate) async fn change_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
+    pub(crate) async fn change_voters(&self, goal: &RequestedVoters) -> Result<(), Error> {
         if self.store.is_none() {
             return self.request_voters(goal).await;
         }
@@ -65,13 +67,13 @@ impl<A: App> RunningMember<A> {
             let before = self.membership();
             let voters = BTreeSet::from_iter(before.voters.keys().copied());
             let (named, wanted) = match goal {
-                VoterGoal::Promote(id) => ([*id].into(), &voters | &[*id].into()),
-                VoterGoal::Demote(id) => ([*id].into(), &voters - &[*id].into()),
-                VoterGoal::Exactly(ids) => (ids.clone(), ids.clone()),
+                RequestedVoters::Promote(id) => ([*id].into(), &voters | &[*id].into()),
+                RequestedVoters::Demote(id) => ([*id].into(), &voters - &[*id].into()),
+                RequestedVoters::Exactly(ids) => (ids.clone(), ids.clone()),
                 _ => return Err(ErrorKind::Invalid.saying("unknown voter change")),
             };
             if let Some(node) = named.into_iter().find(|id| before.incarnation(*id).is_none()) {
-                return Err(change_error(MembersError::Refused(ChangeRefusal::NotAMember { node })));
+                return Err(change_error(MemberChangeError::Refused(MembershipChangeRefusal::NotAMember { node })));
             }
             if before.is_joint() {
                 self.finish_change().await?;
@@ -82,11 +84,11 @@ impl<A: App> RunningMember<A> {
             // Use an exact voter set: only that goal fails if another change comes first, which the completeness check
             // wouldn't cover.
             let now = self.membership();
-            let is_exact = matches!(goal, VoterGoal::Exactly(_));
+            let is_exact = matches!(goal, RequestedVoters::Exactly(_));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
-                self.request_voters(&VoterGoal::Exactly(wanted)).await
+                self.request_voters(&RequestedVoters::Exactly(wanted)).await
             } else {
-                Err(ErrorKind::Conflict.saying(VotersError::Conflict { voters: now.voters.into_keys().collect() }))
+                Err(ErrorKind::Conflict.saying(VoterChangeError::Conflict { voters: now.voters.into_keys().collect() }))
             };
             match changed {
                 Err(error) if error.kind() == ErrorKind::Conflict && !is_exact => {}
@@ -100,7 +102,7 @@ impl<A: App> RunningMember<A> {
         if self.membership().incarnation(id).is_some() {
             // A removal can't name the configuration that was checked, but a demotion does.
             let is_voter = self.membership().is_voter(id);
-            let demoted = if is_voter { self.change_voters(&VoterGoal::Demote(id)).await } else { Ok(()) };
+            let demoted = if is_voter { self.change_voters(&RequestedVoters::Demote(id)).await } else { Ok(()) };
             if let Err(error) = demoted
                 && self.membership().incarnation(id).is_some()
             {
@@ -117,14 +119,14 @@ impl<A: App> RunningMember<A> {
         let mut memberships = self.driver.memberships();
         let within = self.request_timeout;
         let is_finished = timeout(within, memberships.wait_for(|now| !now.membership.is_joint())).await;
-        let under_way = || change_error(MembersError::NotYet { within, reason: MembersObstacle::UnderWay });
+        let under_way = || change_error(MemberChangeError::NotYet { within, reason: MemberChangeBlocker::UnderWay });
         is_finished.ok().and_then(Result::ok).map(drop).ok_or_else(under_way)
     }
 
-    async fn request_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
+    async fn request_voters(&self, goal: &RequestedVoters) -> Result<(), Error> {
         self.requests.change_voters(goal, self).await.map_err(|error| match error {
-            VotersError::Members(error) => change_error(error),
-            VotersError::Conflict { .. } => ErrorKind::Conflict.saying(error),
+            VoterChangeError::Members(error) => change_error(error),
+            VoterChangeError::Conflict { .. } => ErrorKind::Conflict.saying(error),
             _ => ErrorKind::Unavailable.saying(error),
         })
     }
@@ -143,7 +145,7 @@ impl<A: App> RunningMember<A> {
     }
 }
 
-impl<A: App> VoterLink for RunningMember<A> {
+impl<A: App> VoterChangeForwarder for RunningMember<A> {
     fn is_up(&self, node: NodeId) -> bool {
         self.is_connected(node)
     }

@@ -14,7 +14,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use blockraft_transport::Peer;
-use blockraft_types::{LogIndex, NodeId, Sequence};
+use blockraft_types::{LogIndex, NodeId, SessionSequenceNumber};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -22,9 +22,9 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::admission::backlog::{BacklogReport, BacklogSample};
 use crate::admission::cost::ApplySample;
-use crate::admission::kinds::{KindCosts, KindCounts};
-use crate::admission::{Admission, AdmissionWindow, BATCH_BYTES_MAX, PendingCommands};
-use crate::batch::{self, BatchHeader, BatchId, EncodedCall};
+use crate::admission::kinds::{CommandKindCosts, CommandKindCounts};
+use crate::admission::{BATCH_BYTES_MAX, PendingCommands, WriteAdmissionControl, WriteAdmissionWindow};
+use crate::batch::{self, BatchHeader, BatchId, EncodedCallCommands};
 use crate::error::{Error, ErrorKind, removed, unavailable};
 use crate::external::command::OriginalCommand;
 
@@ -39,19 +39,19 @@ pub(crate) struct WriteQueue<R> {
 struct WriteQueueState<R> {
     /// Commands that aren't in any log, and so can't be executed yet.
     queue: VecDeque<QueuedCommand<R>>,
-    queued: WriteLoad,
+    queued: WriteQueueLoad,
     /// Set when overload has made a command wait too long, until the queue is empty. Calls that find more commands in
     /// the queue are refused at once.
     queued_max: Option<usize>,
     /// Whether the last batch left commands in the queue, or the window kept them there.
     is_saturated: bool,
     /// Batches that may be in a log.
-    open: BTreeMap<Sequence, OpenBatch<R>>,
+    open: BTreeMap<SessionSequenceNumber, OpenBatch<R>>,
     /// The highest sequence number that this process has given out or seen executed.
-    newest: Sequence,
+    newest: SessionSequenceNumber,
     closed: Option<Error>,
-    admission: Admission,
-    kind_costs: KindCosts,
+    admission: WriteAdmissionControl,
+    kind_costs: CommandKindCosts,
     /// Whether the leader has refused the last batch for lack of space.
     is_leader_full: bool,
     /// Set from such a refusal until [`WriteQueue::resume`].
@@ -59,7 +59,7 @@ struct WriteQueueState<R> {
 }
 
 #[derive(Clone, Copy, Default)]
-struct WriteLoad {
+struct WriteQueueLoad {
     /// The application's commands, of which a call may have several.
     commands: usize,
     bytes: usize,
@@ -67,14 +67,14 @@ struct WriteLoad {
 
 struct OpenBatch<R> {
     commands: Vec<QueuedCommand<R>>,
-    write_load: WriteLoad,
-    kinds: KindCounts,
+    write_load: WriteQueueLoad,
+    kinds: CommandKindCounts,
     began: Instant,
     _settled: oneshot::Sender<()>,
 }
 
 struct QueuedCommand<R> {
-    call: EncodedCall,
+    call: EncodedCallCommands,
     deadline: Instant,
     /// The number of commands that were in the queue when this call arrived.
     behind: usize,
@@ -87,7 +87,7 @@ pub(crate) type CallReplies<R> = (Vec<R>, R);
 
 /// A batch on its way to the leader.
 pub(crate) struct OutgoingBatch {
-    pub(crate) sequence: Sequence,
+    pub(crate) sequence: SessionSequenceNumber,
     pub(crate) body: Bytes,
     pub(crate) commands: usize,
     /// How long the replies may take at the present load.
@@ -100,14 +100,14 @@ impl<R> WriteQueue<R> {
     pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
         let commands = WriteQueueState {
             queue: VecDeque::new(),
-            queued: WriteLoad::default(),
+            queued: WriteQueueLoad::default(),
             queued_max: None,
             is_saturated: false,
             open: BTreeMap::new(),
-            newest: Sequence(0),
+            newest: SessionSequenceNumber(0),
             closed: None,
-            admission: Admission::new(request_timeout),
-            kind_costs: KindCosts::new(request_timeout),
+            admission: WriteAdmissionControl::new(request_timeout),
+            kind_costs: CommandKindCosts::new(request_timeout),
             is_leader_full: false,
             is_backing_off: false,
         };
@@ -115,7 +115,7 @@ impl<R> WriteQueue<R> {
     }
 
     /// Queues a command once the queue has capacity, and waits for its reply.
-    pub(crate) async fn write(&self, call: EncodedCall, deadline: Instant) -> Result<CallReplies<R>, Error> {
+    pub(crate) async fn write(&self, call: EncodedCallCommands, deadline: Instant) -> Result<CallReplies<R>, Error> {
         let (caller, reply) = oneshot::channel();
         let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
         while let Some(back) = self.push(command)? {
@@ -163,8 +163,8 @@ impl<R> WriteQueue<R> {
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
         let mut commands = Vec::with_capacity(all.queue.len().min(1024));
-        let mut write_load = WriteLoad::default();
-        let mut kinds = KindCounts::default();
+        let mut write_load = WriteQueueLoad::default();
+        let mut kinds = CommandKindCounts::default();
         loop {
             all.refuse_late(&window, time_needed, now);
             if !all.admits_kinds_of_next(&kinds, now) {
@@ -216,7 +216,7 @@ impl<R> WriteQueue<R> {
     }
 
     /// Returns the commands of a batch to the queue. It must be certain that the batch will never be executed.
-    pub(crate) fn withdraw(&self, sequence: Sequence) {
+    pub(crate) fn withdraw(&self, sequence: SessionSequenceNumber) {
         let mut commands = self.commands.lock();
         for command in commands.open.remove(&sequence).into_iter().flat_map(|open| open.commands).rev() {
             commands.queued.add(&command);
@@ -226,7 +226,7 @@ impl<R> WriteQueue<R> {
     }
 
     /// As [`withdraw`](Self::withdraw), after a leader's refusal.
-    pub(crate) fn refused(&self, sequence: Sequence, is_leader_full: bool) {
+    pub(crate) fn refused(&self, sequence: SessionSequenceNumber, is_leader_full: bool) {
         let mut commands = self.commands.lock();
         commands.is_leader_full = is_leader_full;
         commands.is_backing_off = is_leader_full;
@@ -239,12 +239,12 @@ impl<R> WriteQueue<R> {
         self.commands.lock().is_backing_off = false;
     }
 
-    pub(crate) fn is_awaited(&self, sequence: Sequence) -> bool {
+    pub(crate) fn is_awaited(&self, sequence: SessionSequenceNumber) -> bool {
         self.commands.lock().open.get(&sequence).is_some_and(OpenBatch::is_awaited)
     }
 
     /// Frees the slot of a batch whose outcome this member won't learn.
-    pub(crate) fn forget(&self, sequence: Sequence) {
+    pub(crate) fn forget(&self, sequence: SessionSequenceNumber) {
         self.commands.lock().open.remove(&sequence);
     }
 
@@ -269,7 +269,8 @@ impl<R> WriteQueue<R> {
             commands.admission.on_response(open.began, now);
             commands.kind_costs.applied(&open.kinds);
         }
-        let overtaken: Vec<Sequence> = commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
+        let overtaken: Vec<SessionSequenceNumber> =
+            commands.open.range(..=batch.sequence).map(|(sequence, _)| *sequence).collect();
         drop(commands);
         overtaken.into_iter().rev().for_each(|sequence| self.withdraw(sequence));
         let mut replies = replies.into_iter();
@@ -288,12 +289,12 @@ impl<R> WriteQueue<R> {
         commands.kind_costs.worked(apply.time, now);
     }
 
-    /// See [`Admission::joined_commands_max`].
+    /// See [`WriteAdmissionControl::joined_commands_max`].
     pub(crate) fn joined_commands_max(&self) -> usize {
         self.commands.lock().admission.joined_commands_max(Instant::now())
     }
 
-    /// See [`Admission::sample`].
+    /// See [`WriteAdmissionControl::sample`].
     pub(crate) fn sample(&self, progress: BacklogSample<'_>) -> Option<BacklogReport> {
         let report = self.commands.lock().admission.sample(progress, Instant::now());
         self.arrived.notify_one();
@@ -305,14 +306,14 @@ impl<R> WriteQueue<R> {
         self.arrived.notify_one();
     }
 
-    /// See [`Admission::backlog`].
+    /// See [`WriteAdmissionControl::backlog`].
     pub(crate) fn backlog(&self) -> Duration {
         self.commands.lock().admission.backlog()
     }
 
     /// Called when a snapshot has replaced the state. The snapshot doesn't show which of the batches up to `executed`
     /// it contains.
-    pub(crate) fn skipped(&self, executed: Sequence) {
+    pub(crate) fn skipped(&self, executed: SessionSequenceNumber) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(executed);
         commands.open.retain(|sequence, _| executed < *sequence);
@@ -327,7 +328,7 @@ impl<R> WriteQueue<R> {
             commands.queue.iter_mut().filter(is_late).for_each(|command| command.respond(Err(error.clone())));
         }
         commands.queue.retain(QueuedCommand::is_awaited);
-        let mut queued = WriteLoad::default();
+        let mut queued = WriteQueueLoad::default();
         commands.queue.iter().for_each(|command| queued.add(command));
         commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
@@ -367,7 +368,7 @@ impl<R> WriteQueue<R> {
 }
 
 impl<R> WriteQueueState<R> {
-    fn window(&self, now: Instant) -> AdmissionWindow {
+    fn window(&self, now: Instant) -> WriteAdmissionWindow {
         let sent = self.open.values().map(|open| open.write_load.commands).sum();
         let bytes = self.open.values().map(|open| open.write_load.bytes).sum();
         self.admission
@@ -377,13 +378,14 @@ impl<R> WriteQueueState<R> {
     fn admits_next(&mut self) -> bool {
         let Some(next) = self.queue.front().filter(|_| !self.is_backing_off) else { return false };
         let now = Instant::now();
-        let admits = self.window(now).admits(next.count()) && self.admits_kinds_of_next(&KindCounts::default(), now);
+        let admits =
+            self.window(now).admits(next.count()) && self.admits_kinds_of_next(&CommandKindCounts::default(), now);
         self.is_saturated |= !admits;
         admits
     }
 
     /// Whether the first call in the queue may join the open batches, and a new one that has `batch` so far.
-    fn admits_kinds_of_next(&self, batch: &KindCounts, now: Instant) -> bool {
+    fn admits_kinds_of_next(&self, batch: &CommandKindCounts, now: Instant) -> bool {
         let Some(next) = self.queue.front() else { return false };
         let time = self.kind_costs.time_allowed(next.deadline.saturating_duration_since(now), self.admission.members());
         let admits = |kind| {
@@ -406,7 +408,7 @@ impl<R> WriteQueueState<R> {
     }
 
     /// Removes commands from the front of the queue until one has a caller, and more than `time_needed` left.
-    fn refuse_late(&mut self, window: &AdmissionWindow, time_needed: Duration, now: Instant) {
+    fn refuse_late(&mut self, window: &WriteAdmissionWindow, time_needed: Duration, now: Instant) {
         while let Some(mut late) =
             self.queue.pop_front_if(|next| now + time_needed >= next.deadline || !next.is_awaited())
         {
@@ -449,7 +451,7 @@ impl<R> WriteQueueState<R> {
     }
 }
 
-impl WriteLoad {
+impl WriteQueueLoad {
     const fn add<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands += command.count();
         self.bytes += command.size();

@@ -27,7 +27,7 @@ use blockraft_raft::App;
 use rand::rngs::StdRng;
 
 use crate::simulation::failure::{Failure, Invariant};
-use crate::simulation::model::{Model, difference};
+use crate::simulation::model::{AppUnderTest, difference};
 use crate::simulation::report::Report;
 
 /// A test of an [`App`] on real `RaftNode`s, in virtual time.
@@ -62,7 +62,7 @@ use crate::simulation::report::Report;
 /// [local snapshot](App::local_snapshot) is restored only into the running copy that wrote it, never after a restart.
 #[must_use]
 pub struct Simulation {
-    model: Arc<Model>,
+    model: Arc<AppUnderTest>,
     seeds: Box<dyn Iterator<Item = u64>>,
 }
 
@@ -74,7 +74,7 @@ impl Simulation {
         new_app: impl Fn() -> A + Send + Sync + 'static,
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,
     ) -> Self {
-        Self::of(Model::new(|| (), move |()| new_app(), move |rng, _| command(rng), difference))
+        Self::of(AppUnderTest::new(|| (), move |()| new_app(), move |rng, _| command(rng), difference))
     }
 
     /// As [`new`](Self::new), but compares states by `fingerprint`, for example by the rows of a database.
@@ -95,7 +95,7 @@ impl Simulation {
         command: impl Fn(&mut StdRng, &A) -> A::Command + Send + Sync + 'static,
         fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
     ) -> Self {
-        Self::of(Model::new(
+        Self::of(AppUnderTest::new(
             || (),
             move |()| new_app(),
             command,
@@ -115,14 +115,14 @@ impl Simulation {
         command: impl Fn(&mut StdRng, &A) -> A::Command + Send + Sync + 'static,
         fingerprint: impl Fn(&A) -> F + Send + Sync + 'static,
     ) -> Self {
-        let mut model = Model::new(new_storage, open, command, move |found, expected| {
+        let mut model = AppUnderTest::new(new_storage, open, command, move |found, expected| {
             difference(&fingerprint(found), &fingerprint(expected))
         });
         model.can_reopen = true;
         Self::of(model)
     }
 
-    fn of(model: Model) -> Self {
+    fn of(model: AppUnderTest) -> Self {
         Self { model: Arc::new(model), seeds: Box::new(0..100) }
     }
 

@@ -10,7 +10,7 @@ use blockraft_raft::{COMMAND_BYTES_MAX, NodeId, RaftConfig};
 use blockraft_transport::suite::Fixture;
 
 use crate::addresses::placeholder;
-use crate::suite::cluster::{Cluster, TEST_TIMEOUT, until};
+use crate::suite::cluster::{TEST_TIMEOUT, TestCluster, until};
 
 /// Makes tests that run complete `RaftNode`s over a transport, in real time.
 ///
@@ -21,15 +21,15 @@ use crate::suite::cluster::{Cluster, TEST_TIMEOUT, until};
 ///
 /// ```
 /// # use std::{sync::Arc, time::Duration};
-/// use blockraft_transport::suite::{Fixture, Started};
+/// use blockraft_transport::suite::{Fixture, StartedTransport};
 /// use blockraft_transport::{Network, Peer};
 ///
 /// struct InProcess(Network);
 ///
 /// #[async_trait::async_trait]
 /// impl Fixture for InProcess {
-///     async fn start(&self, peer: Peer) -> Started {
-///         Started { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
+///     async fn start(&self, peer: Peer) -> StartedTransport {
+///         StartedTransport { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
 ///     }
 ///     async fn sleep(&self, time: Duration) {
 ///         tokio::time::sleep(time).await;
@@ -73,7 +73,7 @@ pub fn block_on(check: impl Future<Output = ()>) {
 /// Three members form a group and commit the largest command through a follower.
 pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixture>) {
     // All members share one thread, which copies and hashes the command in an unoptimised build.
-    let mut cluster = Cluster::form(fixture, 3, config(Duration::from_secs(1))).await;
+    let mut cluster = TestCluster::form(fixture, 3, config(Duration::from_secs(1))).await;
     let [_, follower, _] = cluster.leader_first().await;
     // The length of the text takes four bytes.
     cluster.write(follower, COMMAND_BYTES_MAX - 4).await;
@@ -91,7 +91,7 @@ pub async fn a_leader_that_hears_nobody_is_replaced_and_catches_up(fixture: Arc<
 }
 
 async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> Vec<(NodeId, NodeId)>) {
-    let mut cluster = Cluster::form(fixture, 3, config(ELECTION)).await;
+    let mut cluster = TestCluster::form(fixture, 3, config(ELECTION)).await;
     let [leader, second, third] = cluster.leader_first().await;
     cluster.wiring.lock().cut = [links(leader, second), links(leader, third)].concat();
     cluster.write(second, 10).await;
@@ -104,7 +104,7 @@ async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> 
 
 /// A member reconnects after a restart, and receives the commands that it missed.
 pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
-    let mut cluster = Cluster::form(fixture, 3, config(ELECTION)).await;
+    let mut cluster = TestCluster::form(fixture, 3, config(ELECTION)).await;
     // A transport may treat the lower and the higher id of a pair differently.
     for id in [NodeId(1), NodeId(3)] {
         cluster.stop(id).await;
@@ -116,7 +116,7 @@ pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
 
 /// A member that joins after log compaction receives a snapshot.
 pub async fn a_new_member_gets_a_snapshot(fixture: Arc<dyn Fixture>) {
-    let mut cluster = Cluster::form(fixture, 1, config(ELECTION).with_max_log_entries(16)).await;
+    let mut cluster = TestCluster::form(fixture, 1, config(ELECTION).with_max_log_entries(16)).await;
     let old = NodeId(1);
     let new = NodeId(2);
     for _ in 0..32 {

@@ -3,9 +3,11 @@
 use std::collections::VecDeque;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState};
+use blockraft_core::{
+    BodySizeAndDigest, Config, Input, Options, PositionWithDigest, ProposalTicket, Raft, Ready, RestoredState,
+};
 use blockraft_types::{
-    ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role,
+    ClusterId, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role,
 };
 use bytes::Bytes;
 
@@ -20,9 +22,9 @@ pub(crate) struct Ours {
 struct Member {
     raft: Raft,
     /// The compacted end of the log.
-    anchor: LogPoint,
+    anchor: PositionWithDigest,
     /// The persisted heads after the anchor.
-    heads: VecDeque<EntryHead>,
+    heads: VecDeque<EntryMetadata>,
     /// The bodies of `heads`, followed by the bodies of entries that the core has taken since.
     bodies: VecDeque<Bytes>,
     count: Count,
@@ -77,7 +79,7 @@ impl Members for Ours {
         let leader = &mut self.members[0];
         let mut bodies = Vec::with_capacity(commands.len());
         for command in &commands {
-            bodies.push(BodyHead::of(command).context("a small command")?);
+            bodies.push(BodySizeAndDigest::of(command).context("a small command")?);
         }
         leader.bodies.extend(commands.into_iter().map(Bytes::from));
         leader.tell(Input::Propose { ticket: ProposalTicket(0), bodies });
@@ -124,7 +126,7 @@ impl Member {
     fn receive(&mut self, from: NodeId, message: Message, mut bodies: Vec<Bytes>) -> Result<()> {
         if let Message::AppendEntries(append) = &message {
             for (head, body) in append.heads.iter().zip(&bodies) {
-                ensure!(BodyHead::of(body).is_some_and(|of| of.digest == head.body_digest), "a foreign body");
+                ensure!(BodySizeAndDigest::of(body).is_some_and(|of| of.digest == head.body_digest), "a foreign body");
             }
         }
         self.tell(Input::Message { from, message });
@@ -184,10 +186,12 @@ impl Member {
         index.since(self.anchor.position.index) as usize
     }
 
-    fn point(&self, index: LogIndex) -> Option<LogPoint> {
+    fn point(&self, index: LogIndex) -> Option<PositionWithDigest> {
         match self.offset(index).checked_sub(1) {
             None => (index == self.anchor.position.index).then_some(self.anchor),
-            Some(at) => self.heads.get(at).map(|head| LogPoint { position: head.position, chain: head.chain }),
+            Some(at) => {
+                self.heads.get(at).map(|head| PositionWithDigest { position: head.position, chain: head.chain })
+            }
         }
     }
 }

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use blockraft_log::{
-    Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, PersistError, ReadError,
-    ResetError, WriteTotals,
+    Anchor, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, LogWriteBatch, PersistError,
+    ReadError, ResetError, WriteTotals,
 };
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistReceipt};
 use parking_lot::Mutex;
@@ -43,7 +43,7 @@ impl LogStore for PlainLog {
         Ok(self.0.lock().anchor.map(|anchor| LogState::empty(HardState::default(), anchor)))
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         let mut kept = self.0.lock();
         let mut receipts = Vec::with_capacity(batches.len());
         for batch in batches {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::tiering::{BucketTier, CommandPosition, DumpMerger, MergeStep, PackRecord};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, DumpMergeStep, DumpMerger, PackRecord};
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
 use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer};
@@ -79,9 +79,9 @@ impl Audit<'_> {
         let mut pages = Vec::new();
         loop {
             match merge.step().map_err(|error| error.to_string())? {
-                MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
-                MergeStep::Page(page) => pages.push(page),
-                MergeStep::End => return Ok(pages),
+                DumpMergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
+                DumpMergeStep::Page(page) => pages.push(page),
+                DumpMergeStep::End => return Ok(pages),
             }
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_catalog::tiering::TierPhase;
 use blockraft_node::{BucketOpener, Consistency, ReadError};
-use blockraft_node_core::tiering::{ColdError, ColdPolicy};
+use blockraft_node_core::tiering::{TieringError, TieringPolicy};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
@@ -39,7 +39,7 @@ pub(crate) fn start(host: &Host) {
 /// Gives the node the run's settings. For a detachment, the operator removes the limit on local bytes.
 pub(crate) fn set_policy(host: &Host, phase: Option<TierPhase>) {
     let policy = host.boot.env(|env| Some(env.bucket.as_ref()?.bucket_parameters.policy_at(env.speed())));
-    let mut policy: ColdPolicy = policy.flatten().unwrap_or_default();
+    let mut policy: TieringPolicy = policy.flatten().unwrap_or_default();
     policy.local_bytes = policy.local_bytes.filter(|_| phase != Some(TierPhase::Detaching));
     host.node.set_cold_policy(policy);
 }
@@ -116,7 +116,7 @@ async fn read_packed_blocks(host: Host, mut rng: SeededRng) {
 }
 
 fn check_failure(env: &mut Environment, node_index: usize, failure: &str) {
-    let Some(key) = failure.strip_suffix(&ColdError::Damaged { key: String::new() }.to_string()) else { return };
+    let Some(key) = failure.strip_suffix(&TieringError::Damaged { key: String::new() }.to_string()) else { return };
     if env.forked() != Some(node_index) && !env.bucket.as_ref().is_some_and(|it| it.objects.was_damaged(key)) {
         env.violation(Invariant::IntactPacksAreRead, format!("node {} calls {key} damaged", node_index + 1));
     }

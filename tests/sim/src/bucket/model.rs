@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::tiering::{BucketTier, ColdChange, HistoryChange, PackRecord, TierLocation, TierPhase};
+use blockraft_catalog::tiering::{
+    BucketTier, PackRecord, RestorePointHistoryChange, TierLocation, TierPhase, TieringChange,
+};
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Catalog, DagCommand, DagOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
+    AnyCommand, AnyOutcome, Catalog, DagCommand, DagOutcome, MemoryTable, PinStepLimits, SessionLimits, Table, batch,
 };
 use blockraft_node_core::tiering::{BucketPrefix, TieringCatalog};
 use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
@@ -40,7 +42,7 @@ pub(crate) struct BucketModel {
 pub(crate) type Records = (Option<BucketTier>, Vec<PackRecord>, Vec<Option<TierLocation>>);
 
 impl BucketModel {
-    pub(crate) fn new(genesis: &Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
+    pub(crate) fn new(genesis: &Membership, sessions: SessionLimits, steps: PinStepLimits) -> Self {
         let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
         let chain = ChainDigest::genesis(CLUSTER, GROUP, genesis);
         let mut catalog = Catalog::open(table, GROUP, chain).expect("an empty table in memory opens");
@@ -91,14 +93,14 @@ impl BucketModel {
         for (request, outcome) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
             let AnyCommand::Dag(DagCommand::Cold(command)) = request.command else { continue };
             if outcome != AnyOutcome::Dag(DagOutcome::ColdRefused) {
-                if let ColdChange::Locate(pack, _) = command.change {
+                if let TieringChange::Locate(pack, _) = command.change {
                     for block in self.rows.contents(Some(pack), None).map(|page| page.value).unwrap_or_default() {
                         self.first_packed.entry(block.name).or_insert(entry.head.position.index);
                     }
                 }
                 self.mark_of(&command.change, &before).into_iter().for_each(|mark| coverage.meet(mark));
                 self.check(&command.change, &before, (oracle, objects))?;
-            } else if matches!(command.change, ColdChange::Locate(..)) {
+            } else if matches!(command.change, TieringChange::Locate(..)) {
                 coverage.meet(CoveragePoint::NodeIndicesRefused);
             }
         }
@@ -130,19 +132,24 @@ impl BucketModel {
         })
     }
 
-    fn check(&mut self, change: &ColdChange, before: &BucketTier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
+    fn check(
+        &mut self,
+        change: &TieringChange,
+        before: &BucketTier,
+        (oracle, objects): (&Oracle, &Objects),
+    ) -> Verdict {
         let Some(audit) = self.audit(objects) else { return Ok(()) };
         match change {
-            ColdChange::Locate(..) => audit.check_locations(),
-            ColdChange::PublishCheckpoint(_) | ColdChange::History(HistoryChange::Publish(_)) => {
+            TieringChange::Locate(..) => audit.check_locations(),
+            TieringChange::PublishCheckpoint(_) | TieringChange::History(RestorePointHistoryChange::Publish(_)) => {
                 audit.check_checkpoints()
             }
-            ColdChange::EndPurge(_) if before.purged < audit.tier.purged => {
+            TieringChange::EndPurge(_) if before.purged < audit.tier.purged => {
                 // With a new request in the same entry, the notes about the old request may be gone.
                 let is_last = audit.tier.purged == audit.tier.purge_wanted;
                 if is_last { audit.check_purge(oracle, &self.before_purge.0, self.before_purge.1) } else { Ok(()) }
             }
-            ColdChange::WantPurge => {
+            TieringChange::WantPurge => {
                 self.before_purge = (audit.orphans(), objects.landings);
                 Ok(())
             }
@@ -150,25 +157,25 @@ impl BucketModel {
         }
     }
 
-    fn mark_of(&self, change: &ColdChange, before: &BucketTier) -> Option<CoveragePoint> {
+    fn mark_of(&self, change: &TieringChange, before: &BucketTier) -> Option<CoveragePoint> {
         let after = self.tier.as_ref()?;
         Some(match (change, before.phase) {
-            (ColdChange::Attach(_), TierPhase::Probing) if self.rows.state().blocks > 0 => {
+            (TieringChange::Attach(_), TierPhase::Probing) if self.rows.state().blocks > 0 => {
                 CoveragePoint::AttachedOverBlocks
             }
-            (ColdChange::Attach(_), TierPhase::Detaching) => CoveragePoint::DetachmentCancelled,
-            (ColdChange::Detach(_), TierPhase::Detaching) => CoveragePoint::Detached,
-            (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => CoveragePoint::PackHealed,
-            (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => CoveragePoint::Packed,
-            (ColdChange::Locate(pack, _), _) if self.rows.pack(*pack).ok()?.value?.live.blocks > 0 => {
+            (TieringChange::Attach(_), TierPhase::Detaching) => CoveragePoint::DetachmentCancelled,
+            (TieringChange::Detach(_), TierPhase::Detaching) => CoveragePoint::Detached,
+            (TieringChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => CoveragePoint::PackHealed,
+            (TieringChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => CoveragePoint::Packed,
+            (TieringChange::Locate(pack, _), _) if self.rows.pack(*pack).ok()?.value?.live.blocks > 0 => {
                 CoveragePoint::Repacked
             }
-            (ColdChange::Forget(_), _) => CoveragePoint::PackRemoved,
-            (ColdChange::PublishCheckpoint(_), _) => CoveragePoint::CheckpointPublished,
-            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => {
+            (TieringChange::Forget(_), _) => CoveragePoint::PackRemoved,
+            (TieringChange::PublishCheckpoint(_), _) => CoveragePoint::CheckpointPublished,
+            (TieringChange::History(RestorePointHistoryChange::Expire(point)), _) if point.base < point.time => {
                 CoveragePoint::PointsExpired
             }
-            (ColdChange::EndPurge(_), _) => CoveragePoint::Purged,
+            (TieringChange::EndPurge(_), _) => CoveragePoint::Purged,
             _ => return None,
         })
     }

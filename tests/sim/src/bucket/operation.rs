@@ -1,7 +1,7 @@
 //! An operator's requests about the bucket.
 
 use blockraft_catalog::DagCommand;
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, TierPhase};
+use blockraft_catalog::tiering::{TierPhase, TieringChange, TieringCommand};
 use blockraft_node::BucketOperation;
 
 use crate::bucket::client::set_policy;
@@ -25,7 +25,7 @@ impl Operation {
         let probing = host.rows.tier().ok().and_then(|tier| tier.value).filter(|tier| tier.phase == TierPhase::Probing);
         let operation = match (self, probing) {
             (Self::AttachAtOnce, Some(tier)) => {
-                let command = ColdCommand { tier: tier.id, change: ColdChange::Attach(tier.since) };
+                let command = TieringCommand { tier: tier.id, change: TieringChange::Attach(tier.since) };
                 return drop(host.node.submit(None, DagCommand::Cold(command).into()).await);
             }
             (Self::Attach | Self::AttachAtOnce, _) => BucketOperation::Attach("simulated".to_owned()),

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::tiering::ColdPolicy;
+use blockraft_node_core::tiering::TieringPolicy;
 
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
@@ -12,7 +12,7 @@ use crate::rng::SeededRng;
 /// The members' settings for the bucket, and the bucket's faults. Frequencies are in thousandths.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BucketParameters {
-    pub(crate) policy: ColdPolicy,
+    pub(crate) policy: TieringPolicy,
     /// When the operator first attaches the bucket.
     pub(crate) attach_at: u64,
     /// Microseconds between two visits of the operator.
@@ -67,7 +67,7 @@ impl BucketParameters {
         }
         // Background tasks mustn't ask for entries faster than a slow group commits them.
         let commit = 2 * (parameters.latency.min + parameters.log_sync.min);
-        let mut policy = ColdPolicy::default();
+        let mut policy = TieringPolicy::default();
         policy.local_bytes = Some(rng.between(1_000, 8_000));
         policy.pack_bytes = rng.between(200, 1_000);
         policy.pack_delay = Duration::from_micros(rng.between(0, 400_000));
@@ -101,9 +101,9 @@ impl BucketParameters {
     }
 
     /// The settings for nodes whose clocks run `speed` times as fast as the run's.
-    pub(crate) fn policy_at(&self, speed: u32) -> ColdPolicy {
+    pub(crate) fn policy_at(&self, speed: u32) -> TieringPolicy {
         let mut policy = self.policy;
-        let ColdPolicy { pack_delay, checkpoint_interval, point_interval, removal_delay, beat, .. } = &mut policy;
+        let TieringPolicy { pack_delay, checkpoint_interval, point_interval, removal_delay, beat, .. } = &mut policy;
         for time in [pack_delay, checkpoint_interval, point_interval, removal_delay, beat] {
             *time *= speed;
         }

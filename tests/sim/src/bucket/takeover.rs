@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::tiering::{
-    BackfillProgress, BucketTier, ColdChange, ColdCommand, CommandPosition, Epoch, PackState,
+    BackfillProgress, BucketTier, ClusterHistoryEpoch, CommandPosition, PackState, TieringChange, TieringCommand,
 };
 use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Label, MemoryTable, Names, Table,
@@ -21,10 +21,11 @@ use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_node_core::tiering::{
-    BucketPrefix, ColdError, ColdPolicy, TakeoverWait, TieringCatalog, TieringHost, checkpoint_id, inherit, pack_key,
+    BucketPrefix, BucketTakeoverWait, TieringCatalog, TieringError, TieringHost, TieringPolicy, checkpoint_id, inherit,
+    pack_key,
 };
-use blockraft_objects::{MemoryObjects, ObjectStore};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, Position};
 use bytes::Bytes;
 use futures::future::ready;
 use futures::{FutureExt, TryStreamExt};
@@ -93,7 +94,7 @@ impl TakeoverCluster {
     }
 
     async fn take_over(audit: &Audit<'_>, backup: &BackupManifest) -> Result<Self, Box<dyn Error>> {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut removed = Vec::new();
         for (key, object) in audit.objects.below(&audit.prefix) {
             let key = format!("{}/{key}", audit.prefix);
@@ -112,16 +113,16 @@ impl TakeoverCluster {
         catalog.install(importer.seal(chain, &[])?.position, chain)?;
 
         let prefix = BucketPrefix::new(Arc::new(store.clone()), audit.prefix.clone(), Some(&Label::new(HOLDER)?));
-        let hearing = TakeoverWait { time: Duration::ZERO, sleep: |_| ready(()).boxed() };
-        let change = prefix.take_over(&backup.id, Epoch(u32::MAX), hearing).await?;
+        let hearing = BucketTakeoverWait { time: Duration::ZERO, sleep: |_| ready(()).boxed() };
+        let change = prefix.take_over(&backup.id, ClusterHistoryEpoch(u32::MAX), hearing).await?;
         let host: &dyn TieringHost = &HeirHost { rows: catalog.reader(), catalog: Mutex::new(catalog), prefix };
         let tier = BucketTier::default();
-        let since = host.change(&tier, ColdChange::Propose(Label::default())).await?;
-        host.change(&tier, ColdChange::Attach(since)).await?;
+        let since = host.change(&tier, TieringChange::Propose(Label::default())).await?;
+        host.change(&tier, TieringChange::Attach(since)).await?;
         host.change(&tier, change).await?;
         inherit(host, &tier, CommandPosition::end_of(backup.position.index), &|_| true).await?;
         for names in blocks.chunks(NAMES_AT_ONCE) {
-            host.change(&tier, ColdChange::Enqueue(Names::new(names.to_vec())?, BackfillProgress::Done)).await?;
+            host.change(&tier, TieringChange::Enqueue(Names::new(names.to_vec())?, BackfillProgress::Done)).await?;
         }
         let tier = host.rows().tier()?.value.ok_or("no bucket")?;
         let end = host.rows().state().position.index;
@@ -161,8 +162,8 @@ impl TieringHost for HeirHost {
         &self.rows
     }
 
-    fn policy(&self) -> ColdPolicy {
-        ColdPolicy::default()
+    fn policy(&self) -> TieringPolicy {
+        TieringPolicy::default()
     }
 
     fn now(&self) -> Duration {
@@ -177,21 +178,21 @@ impl TieringHost for HeirHost {
         work();
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
+    async fn commit(&self, command: TieringCommand) -> Result<Option<CommandPosition>, TieringError> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
-        batch.push(DagCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
+        batch.push(DagCommand::Cold(command)).map_err(|error| TieringError::Local(error.to_string()))?;
         let body = batch.finish();
         let state = self.rows.state();
         let position = Position { index: state.position.index.next(), ..state.position };
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
+        let head = EntryMetadata::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
         let applied = self.catalog.lock().apply(&[Entry { head, body }], |_| None);
-        let applied = applied.map_err(|error| ColdError::Local(error.to_string()))?;
+        let applied = applied.map_err(|error| TieringError::Local(error.to_string()))?;
         let outcome = applied.into_iter().flat_map(|entry| entry.outcomes).next();
         Ok(if let Some(AnyOutcome::Dag(DagOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })
     }
 
-    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
+    async fn prefix(&self, _: &BucketTier) -> Result<BucketPrefix, TieringError> {
         Ok(self.prefix.clone())
     }
 }

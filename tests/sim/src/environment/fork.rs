@@ -3,8 +3,8 @@
 //! From the recovery on, the node has a history of its own. Its checkers begin with a copy of the common state, and
 //! their findings don't count. The other members are checked as before: the recovery must not cost them any data.
 
-use blockraft_log::{Anchor, Batch};
-use blockraft_types::{Entry, EntryHead};
+use blockraft_log::{Anchor, LogWriteBatch};
+use blockraft_types::{Entry, EntryMetadata};
 
 use crate::coverage::CoveragePoint;
 use crate::environment::{Environment, Fork, Side};
@@ -13,7 +13,7 @@ use crate::node_index::node_at;
 impl Environment {
     /// Begins the separate history of the node at `node_index`: its log begins after `anchor`, and ends with `entry` from
     /// `batch`.
-    pub(crate) fn fork(&mut self, node_index: usize, anchor: Anchor, (batch, entry): (&Batch, &Entry)) {
+    pub(crate) fn fork(&mut self, node_index: usize, anchor: Anchor, (batch, entry): (&LogWriteBatch, &Entry)) {
         self.shadows.forget_remembered(node_index);
         self.fork = Some(Fork {
             node_index,
@@ -72,7 +72,7 @@ impl Environment {
     /// sent. It would be an ordinary member again.
     pub(crate) fn is_taken_back(&self, node_index: usize) -> bool {
         self.fork.as_ref().is_some_and(|fork| {
-            let EntryHead { position, chain, .. } = fork.entry;
+            let EntryMetadata { position, chain, .. } = fork.entry;
             let has_snapshot = fork.shadows.snapshot(node_index) != fork.snapshot;
             fork.node_index == node_index && (has_snapshot || !fork.shadows.holds(node_index, position, chain))
         })

@@ -3,7 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_catalog::DagOutcome;
 use blockraft_driver::RoleStatus;
-use blockraft_log::{Batch, LogState};
+use blockraft_log::{LogState, LogWriteBatch};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_node_core::member::write_machine::CompletedWrite;
@@ -58,7 +58,7 @@ impl Environment {
     }
 
     /// Checks a batch on its way to a node's log.
-    pub(crate) fn handed(&mut self, node_index: usize, batch: &Batch, blocks: &BlockDisk) -> Option<Change> {
+    pub(crate) fn handed(&mut self, node_index: usize, batch: &LogWriteBatch, blocks: &BlockDisk) -> Option<Change> {
         let last = batch.entries.last().map_or(0, |entry| entry.head.position.index.0);
         self.trace.take(&[41, node_index as u64, batch.ticket.number().0, last]);
         match self.shadows.handed(node_index, batch, |name| blocks.has(name)) {

@@ -1,7 +1,9 @@
 //! Term, vote and log as a disk holds them.
 
-use blockraft_core::{LogPoint, RestoredState};
-use blockraft_types::{EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position};
+use blockraft_core::{PositionWithDigest, RestoredState};
+use blockraft_types::{
+    EntryKind, EntryMetadata, GroupId, HardState, LogIndex, LostLogTail, Membership, NodeId, Position,
+};
 
 use crate::explore::invariant::Broken;
 
@@ -9,12 +11,12 @@ use crate::explore::invariant::Broken;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Image {
     pub(crate) hard_state: HardState,
-    genesis: LogPoint,
+    genesis: PositionWithDigest,
     /// Entries from index 1 on.
-    heads: Vec<EntryHead>,
-    lost_tail: Option<LostTail>,
+    heads: Vec<EntryMetadata>,
+    lost_tail: Option<LostLogTail>,
     /// Lost entries, until the log recovers: they were acknowledged all the same.
-    forgotten: Vec<EntryHead>,
+    forgotten: Vec<EntryMetadata>,
 }
 
 /// A batch on its way to the disk.
@@ -23,31 +25,31 @@ pub(crate) struct Write {
     pub(crate) number: u64,
     pub(crate) hard_state: Option<HardState>,
     pub(crate) truncate_from: Option<LogIndex>,
-    pub(crate) heads: Vec<EntryHead>,
+    pub(crate) heads: Vec<EntryMetadata>,
 }
 
 impl Image {
-    pub(crate) const fn empty(genesis: LogPoint) -> Self {
+    pub(crate) const fn empty(genesis: PositionWithDigest) -> Self {
         let hard_state = HardState { term: blockraft_types::Term(0), voted_for: None };
         Self { hard_state, genesis, heads: Vec::new(), lost_tail: None, forgotten: Vec::new() }
     }
 
-    pub(crate) fn last(&self) -> LogPoint {
+    pub(crate) fn last(&self) -> PositionWithDigest {
         self.heads.last().map_or(self.genesis, point_of)
     }
 
-    pub(crate) fn point(&self, index: LogIndex) -> Option<LogPoint> {
+    pub(crate) fn point(&self, index: LogIndex) -> Option<PositionWithDigest> {
         if index == LogIndex::ZERO {
             return Some(self.genesis);
         }
         self.head(index).map(point_of)
     }
 
-    pub(crate) fn head(&self, index: LogIndex) -> Option<&EntryHead> {
+    pub(crate) fn head(&self, index: LogIndex) -> Option<&EntryMetadata> {
         self.heads.get(usize::try_from(index.0.checked_sub(1)?).ok()?)
     }
 
-    pub(crate) fn heads(&self) -> &[EntryHead] {
+    pub(crate) fn heads(&self) -> &[EntryMetadata] {
         &self.heads
     }
 
@@ -61,9 +63,9 @@ impl Image {
     }
 
     /// The newest entry with the configuration `membership`, if any.
-    pub(crate) fn point_of(&self, membership: &Membership) -> Option<LogPoint> {
+    pub(crate) fn point_of(&self, membership: &Membership) -> Option<PositionWithDigest> {
         let brings =
-            |head: &&EntryHead| matches!(&head.kind, EntryKind::Membership(brought) if **brought == *membership);
+            |head: &&EntryMetadata| matches!(&head.kind, EntryKind::Membership(brought) if **brought == *membership);
         self.heads.iter().rev().find(brings).map(point_of)
     }
 
@@ -96,7 +98,7 @@ impl Image {
     /// Loses the last entry, and records the loss. Term and vote are stored elsewhere.
     pub(crate) fn lose_last(&mut self) {
         if let Some(head) = self.heads.pop() {
-            self.lost_tail = Some(LostTail { term: self.hard_state.term, index: head.position.index });
+            self.lost_tail = Some(LostLogTail { term: self.hard_state.term, index: head.position.index });
             self.forgotten.push(head);
         }
     }
@@ -108,7 +110,7 @@ impl Image {
     }
 
     /// Whether the entry at `point` was durable here, and isn't lost for good.
-    pub(crate) fn held(&self, point: LogPoint) -> bool {
+    pub(crate) fn held(&self, point: PositionWithDigest) -> bool {
         self.point(point.position.index) == Some(point) || self.forgotten.iter().any(|head| point_of(head) == point)
     }
 
@@ -136,6 +138,6 @@ impl Image {
     }
 }
 
-fn point_of(head: &EntryHead) -> LogPoint {
-    LogPoint { position: head.position, chain: head.chain }
+fn point_of(head: &EntryMetadata) -> PositionWithDigest {
+    PositionWithDigest { position: head.position, chain: head.chain }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_core::{LogPoint, ReadTicket};
+use blockraft_core::{PositionWithDigest, ReadTicket};
 use blockraft_types::{ChainDigest, LogIndex, Membership, NodeId, Position, Term};
 use thiserror::Error;
 
@@ -92,8 +92,8 @@ impl History {
     ///
     /// Any other leader may already have completed the change. Entries appended by a leader whose time is over are
     /// lost.
-    pub(crate) fn gives_up(&self, joint: LogPoint, term: Term) -> Result<(), Broken> {
-        let LogPoint { position, chain } = joint;
+    pub(crate) fn gives_up(&self, joint: PositionWithDigest, term: Term) -> Result<(), Broken> {
+        let PositionWithDigest { position, chain } = joint;
         let is_own = position.term == term;
         let is_open = self.committed_before(term.next()).is_none_or(|(last, _)| last < position.index);
         if is_own && is_open {

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use blockraft_core::ready::{ChangeOutcome, CommittedRange, OutgoingMessage};
+use blockraft_core::ready::{CommittedRange, MembershipChangeOutcome, OutgoingMessage};
 use blockraft_core::{
-    AlarmConclusion, AppendRange, ChangeTicket, Config, Input, LogPoint, PersistBatch, Raft, Ready, SealedMessage,
+    AlarmDamageKind, AppendRange, Config, Input, MembershipChangeTicket, MessageAwaitingPersist, PersistBatch,
+    PositionWithDigest, Raft, Ready,
 };
-use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
+use blockraft_types::message::{AppendVerdict, ElectionPhase, VoteVerdict};
 use blockraft_types::{
-    ChangeRefusal, GroupId, LogIndex, Membership, Message, NodeId, PersistNumber, PersistTicket, Role, Term,
+    GroupId, LogIndex, Membership, MembershipChangeRefusal, Message, NodeId, PersistBatchNumber, PersistTicket, Role,
+    Term,
 };
 
 use crate::explore::bounds::Disk;
@@ -26,7 +28,7 @@ pub(crate) struct Member {
     /// The readable content: all batches handed out.
     pub(crate) view: Image,
     pub(crate) writes: VecDeque<Write>,
-    sealed: Vec<SealedMessage>,
+    sealed: Vec<MessageAwaitingPersist>,
     applied: LogIndex,
     commit_seen: LogIndex,
     /// The configuration in force before the last step. A leader's commits in the step count by this configuration.
@@ -44,7 +46,7 @@ pub(crate) struct Envelope {
 }
 
 /// The response to a call of `set_voters`.
-pub(crate) type Response = Result<ChangeOutcome, ChangeRefusal>;
+pub(crate) type Response = Result<MembershipChangeOutcome, MembershipChangeRefusal>;
 
 /// The surroundings of a member while it acts and is checked.
 pub(crate) struct Surroundings<'a> {
@@ -58,7 +60,12 @@ pub(crate) struct Surroundings<'a> {
 }
 
 impl Member {
-    pub(crate) fn born(id: NodeId, config: Config, membership: &Membership, genesis: LogPoint) -> Result<Self, Broken> {
+    pub(crate) fn born(
+        id: NodeId,
+        config: Config,
+        membership: &Membership,
+        genesis: PositionWithDigest,
+    ) -> Result<Self, Broken> {
         let disk = Image::empty(genesis);
         Ok(Self {
             id,
@@ -108,7 +115,7 @@ impl Member {
         based_on: LogIndex,
         surroundings: &mut Surroundings<'_>,
     ) -> Result<Response, Broken> {
-        self.raft.set_voters(ChangeTicket(0), voters, based_on);
+        self.raft.set_voters(MembershipChangeTicket(0), voters, based_on);
         let ready = self.raft.take_ready();
         let response = ready.changes.first().map(|change| change.outcome);
         self.perform(ready, surroundings)?;
@@ -127,7 +134,7 @@ impl Member {
         if surroundings.disk != Disk::Lies {
             self.write(&write, surroundings)?;
         }
-        let receipt = PersistTicket::new(GroupId(0), PersistNumber(write.number)).redeem();
+        let receipt = PersistTicket::new(GroupId(0), PersistBatchNumber(write.number)).redeem();
         for sealed in core::mem::take(&mut self.sealed) {
             match sealed.open(&receipt) {
                 Ok((to, message)) => self.send(to, message, surroundings)?,
@@ -190,7 +197,7 @@ impl Member {
         for read in &ready.reads {
             surroundings.history.confirmed(read.ticket, read.index)?;
         }
-        if let Some(alarm) = ready.alarms.into_iter().find(|alarm| alarm.proves() != AlarmConclusion::Nothing) {
+        if let Some(alarm) = ready.alarms.into_iter().find(|alarm| alarm.proves() != AlarmDamageKind::Nothing) {
             return Err(Broken::new(
                 "no alarm",
                 format!("{:?} raised {alarm:?} although every disk is sound", self.id),
@@ -239,12 +246,12 @@ impl Member {
         let voted = |term, candidate| term < durable || surroundings.history.has_voted(self.id, term, candidate);
         let backed = match &message {
             Message::RequestVote(request) => match request.ballot {
-                Ballot::PreVote => request.term.0 <= durable.0 + 1,
-                Ballot::Vote => voted(request.term, self.id),
+                ElectionPhase::PreVote => request.term.0 <= durable.0 + 1,
+                ElectionPhase::Vote => voted(request.term, self.id),
             },
             Message::RequestVoteReply(reply) => match (reply.ballot, reply.verdict) {
-                (Ballot::Vote, VoteVerdict::Granted) => voted(reply.term, to),
-                (Ballot::PreVote, VoteVerdict::Granted) => true,
+                (ElectionPhase::Vote, VoteVerdict::Granted) => voted(reply.term, to),
+                (ElectionPhase::PreVote, VoteVerdict::Granted) => true,
                 (_, VoteVerdict::Refused) => reply.term <= durable,
             },
             Message::AppendEntriesReply(reply) => {

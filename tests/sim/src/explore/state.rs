@@ -5,9 +5,10 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use blockraft_core::ready::ChangeOutcome;
+use blockraft_core::ready::MembershipChangeOutcome;
 use blockraft_core::{
-    BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, TimeoutBasis,
+    BodySizeAndDigest, Config, ElectionTimeoutBasis, Input, MembershipChangeTicket, Options, PositionWithDigest,
+    ProposalTicket, ReadTicket,
 };
 use blockraft_types::{
     BodyDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role,
@@ -26,7 +27,7 @@ pub(crate) struct Setting {
     pub(crate) bounds: Bounds,
     pub(crate) config: Config,
     membership: Membership,
-    genesis: LogPoint,
+    genesis: PositionWithDigest,
     /// The arguments of `set_voters`. If there are any, they replace the change that the bounds name.
     voter_requests: Vec<BTreeSet<NodeId>>,
 }
@@ -105,13 +106,14 @@ impl Setting {
             commit_stall_ticks: 1_000,
             ..Options::default()
         };
-        let config = Config::new(options).expect("the options fit together").with_timeouts(TimeoutBasis::Configured);
+        let config =
+            Config::new(options).expect("the options fit together").with_timeouts(ElectionTimeoutBasis::Configured);
         let ids = (1..=u64::from(bounds.members)).map(NodeId);
         let named = |id: NodeId| (id, Incarnation::from_bytes([id.0 as u8; 16]));
         let mut membership = Membership::of_voters(ids.map(named));
         let learners = u64::from(bounds.members) + 1..=u64::from(bounds.members) + u64::from(bounds.learners);
         membership.learners = learners.map(NodeId).map(named).collect();
-        let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
+        let genesis = PositionWithDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
         Self { bounds, config: choose(config), membership, genesis, voter_requests: Vec::new() }
     }
 
@@ -323,7 +325,7 @@ impl ExploredState {
             Action::Propose(id) => {
                 let ticket = u64::from(setting.bounds.proposals - *proposals);
                 *proposals -= 1;
-                let bodies = vec![BodyHead { bytes: 1, digest: BodyDigest::of(&ticket.to_le_bytes()) }];
+                let bodies = vec![BodySizeAndDigest { bytes: 1, digest: BodyDigest::of(&ticket.to_le_bytes()) }];
                 let input = Input::Propose { ticket: ProposalTicket(ticket), bodies };
                 next.with(id, setting, |member, around| member.step(input, around))?;
             }
@@ -367,7 +369,7 @@ impl ExploredState {
     }
 
     fn change(&mut self, id: NodeId, setting: &Setting, change: MembershipChange) -> Result<(), Broken> {
-        let ticket = ChangeTicket(0);
+        let ticket = MembershipChangeTicket(0);
         self.with(id, setting, |member, around| member.step(Input::ChangeMembership { ticket, change }, around))
     }
 
@@ -386,7 +388,7 @@ impl ExploredState {
             }
             Ok(())
         })?;
-        if matches!(response, Some(Ok(ChangeOutcome::Begun { .. }))) {
+        if matches!(response, Some(Ok(MembershipChangeOutcome::Begun { .. }))) {
             self.left.changes -= 1;
         }
         self.response = response;

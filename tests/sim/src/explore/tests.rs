@@ -1,7 +1,7 @@
 #[cfg(mutations)]
 use super::*;
 use crate::explore::invariant::History;
-use blockraft_core::LogPoint;
+use blockraft_core::PositionWithDigest;
 #[cfg(mutations)]
 use blockraft_core::mutations;
 use blockraft_types::{ChainDigest, LogIndex, Position, Term};
@@ -10,7 +10,7 @@ use blockraft_types::{ChainDigest, LogIndex, Position, Term};
 fn only_an_open_change_of_ones_own_is_given_up() {
     let chain = ChainDigest::from_bytes([7; 16]);
     let position = Position { term: Term(2), index: LogIndex(1) };
-    let joint = LogPoint { position, chain };
+    let joint = PositionWithDigest { position, chain };
     let mut history = History::default();
     assert!(history.gives_up(joint, Term(2)).is_ok());
     assert!(history.gives_up(joint, Term(3)).is_err(), "another leader may have left it");

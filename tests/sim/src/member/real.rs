@@ -7,7 +7,7 @@ use blockraft_core::RestoreError;
 use blockraft_driver::DriverConfig;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::rollback_check::RolledBack;
-use blockraft_log::PersistedPart;
+use blockraft_log::PersistedWritePart;
 use blockraft_node::{NodeConfig, NodeLimits, Origin, StartError, StopReason};
 use blockraft_types::MembershipChange;
 use tokio::time::timeout;
@@ -114,7 +114,7 @@ impl Member {
         check_bounds(env, self.node_index, &status.driver, &status.exchange);
         running.set_failing(
             self.failing,
-            if self.rng.permille(500) { PersistedPart::Nothing } else { PersistedPart::Everything },
+            if self.rng.permille(500) { PersistedWritePart::Nothing } else { PersistedWritePart::Everything },
         );
         // Runs with owners or a bucket have their own models of wrong clocks.
         let is_modelled = env.bucket.is_some() || env.upkeep.as_ref().is_some_and(|it| it.clocks.is_some());
@@ -141,7 +141,7 @@ impl Member {
             Ok(StopReason::LogFailed { .. } | StopReason::CompactFailed { .. } | StopReason::ResetFailed { .. })
                 if may_fail =>
             {
-                if failure == Some(PersistedPart::Everything) && matches!(exit, Ok(StopReason::LogFailed { .. })) {
+                if failure == Some(PersistedWritePart::Everything) && matches!(exit, Ok(StopReason::LogFailed { .. })) {
                     env.meet(CoveragePoint::CutAfterSync);
                 }
                 self.die(env, Fault::LogFailure);

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_driver::forced_recovery::{RecoveryBatch, RecoveryPlan};
-use blockraft_log::{Batch, LogStore};
+use blockraft_driver::forced_recovery::{ForcedRecoveryBatch, ForcedRecoveryPlan};
+use blockraft_log::{LogStore, LogWriteBatch};
 use blockraft_node_core::member::forced_recovery::{RecoverError, StoppedMember};
-use blockraft_types::{NodeId, PersistNumber, PersistTicket};
+use blockraft_types::{NodeId, PersistBatchNumber, PersistTicket};
 use futures::FutureExt;
 
 use crate::environment::Environment;
@@ -34,17 +34,24 @@ impl Member {
         let recovered = stopped.recover(&mut log, &self.blocks, &lost).now_or_never();
         let found = log.load(GROUP).ok().flatten();
         match (recovered, found) {
-            (Some(Ok(RecoveryPlan::Append(succession))), Some(found)) => {
+            (Some(Ok(ForcedRecoveryPlan::Append(succession))), Some(found)) => {
                 let now = env.now;
                 env.trace.say(now, format_args!("node {} is to go on alone", self.node_index + 1));
                 env.strike(Fault::ForcedRecovery);
-                let RecoveryBatch { hard_state, entry, .. } = *succession;
-                let ticket = PersistTicket::new(GROUP, PersistNumber(1));
-                let batch = Batch { hard_state: Some(hard_state), entries: vec![entry.clone()], ..Batch::new(ticket) };
+                let ForcedRecoveryBatch { hard_state, entry, .. } = *succession;
+                let ticket = PersistTicket::new(GROUP, PersistBatchNumber(1));
+                let batch = LogWriteBatch {
+                    hard_state: Some(hard_state),
+                    entries: vec![entry.clone()],
+                    ..LogWriteBatch::new(ticket)
+                };
                 env.fork(self.node_index, found.anchor, (&batch, &entry));
                 self.disks = Disks::Alone;
             }
-            (Some(Ok(RecoveryPlan::AlreadySo) | Err(RecoverError::Refused(_) | RecoverError::NeverRan { .. })), _) => {}
+            (
+                Some(Ok(ForcedRecoveryPlan::AlreadySo) | Err(RecoverError::Refused(_) | RecoverError::NeverRan { .. })),
+                _,
+            ) => {}
             (other, _) => {
                 let what = format!("node {} can't be made to go on alone: {other:?}", self.node_index + 1);
                 env.violation(Invariant::Starts, what);

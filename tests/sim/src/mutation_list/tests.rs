@@ -6,13 +6,13 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, MemoryTable, Table};
 use blockraft_core::RestoredState;
-use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
+use blockraft_driver::{Effect, OpenGate, Replica, ReplicaEvent, ReplicaOptions};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::{MonotonicTime, ReadFreshness};
-use blockraft_node_core::member::read_machine::{ReadMachine, ReadScope, ReadStep, ReplicaView};
-use blockraft_types::message::{AppendEntries, StreamEpoch};
+use blockraft_node_core::member::read_machine::{BlockReadScope, ReadMachine, ReadStep, ReplicaView};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{
-    BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership,
+    BodyDigest, ChainDigest, ClusterId, Entry, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex, Membership,
     Message, NodeId, Position, Term,
 };
 
@@ -46,14 +46,14 @@ fn asks_anew() -> bool {
     let body = batch::encode([put], BatchLimits::default()).expect("one command fits");
     let position = Position { term: Term(1), index: LogIndex(1) };
     let digest = BodyDigest::of(&body);
-    let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
+    let head = EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
     catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
     let rows = catalog.reader();
     let freshness = ReadFreshness::new(Duration::from_millis(100));
     let sight =
         |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
     freshness.prove(MonotonicTime(Duration::ZERO));
-    let mut machine = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
+    let mut machine = ReadMachine::new(*block.multihash(), Consistency::default(), BlockReadScope::Bytes);
     assert!(matches!(machine.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
     matches!(machine.copied(Some(block), sight(200)), Ok(ReadStep::CatchUp { .. }))
 }
@@ -76,7 +76,7 @@ fn stops_when_contradicted() -> bool {
     let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).expect("nothing contradicts itself");
     let append = AppendEntries {
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: Position::ZERO,
         prev_chain: ChainDigest::from_bytes([9; 16]),
         heads: Vec::new(),
@@ -84,7 +84,7 @@ fn stops_when_contradicted() -> bool {
     };
     (0..2).any(|_| {
         let message = Message::AppendEntries(append.clone());
-        replica.step(Event::Received { from: NodeId(2), message, bodies: Vec::new() });
+        replica.step(ReplicaEvent::Received { from: NodeId(2), message, bodies: Vec::new() });
         replica.take_effects().iter().any(|effect| matches!(effect, Effect::Contradicted(_)))
     })
 }

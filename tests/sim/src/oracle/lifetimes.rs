@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_catalog::{
-    DagOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot, PinUpdate,
+    DagOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, PinUpdate, UnpinNameFilter,
 };
 use blockraft_types::Position;
 
@@ -168,7 +168,7 @@ impl Oracle {
     }
 
     fn alike(&mut self, request: &NewPin) -> Vec<PinId> {
-        let names = PinNames::Only(request.name.clone());
+        let names = UnpinNameFilter::Only(request.name.clone());
         self.rules().gradual(request.root, request.mode, &names).iter().map(|(id, _)| *id).collect()
     }
 }

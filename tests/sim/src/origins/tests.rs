@@ -1,7 +1,7 @@
 //! Negative controls with two equal requests.
 
 use blockraft_node::internal::simulation::{TaskEvent, TaskId};
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, LogIndex, Position, Term};
 use bytes::Bytes;
 
 use crate::invariant::{Invariant, Verdict};
@@ -49,7 +49,7 @@ fn commit(origins: &mut Origins, index: u64, submitters: &[TaskId]) -> Verdict {
     let body = Bytes::copy_from_slice(b"x");
     origins.observe(task, TaskEvent::Proposes { body: &body, submitters: submitters.to_vec() });
     let chain = ChainDigest::from_bytes([0; 16]);
-    let head = EntryHead::chained(chain, at(index), EntryKind::Command, 1, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(chain, at(index), EntryKind::Command, 1, BodyDigest::of(&body));
     origins.observe(task, TaskEvent::Appended(&[Entry { head, body }]));
     origins.committed(at(index))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    BlockRecord, DagLinks, DagNodeId, Label, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, StepLimits,
+    BlockRecord, DagLinks, DagNodeId, Label, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, PinStepLimits,
 };
 
 /// A gradual pin.
@@ -109,7 +109,7 @@ impl Pin {
     /// Returns whether the step stopped before a DAG node for which the owner can't pay.
     pub(super) fn step(
         &mut self,
-        limits: StepLimits,
+        limits: PinStepLimits,
         below: impl Fn(DagNodeId, PinMode) -> Option<DagLinks>,
         mut pays: impl FnMut(DagNodeId) -> bool,
     ) -> bool {

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{DagLinks, DagNodeId, PinId, PinPhase, StepLimits};
+use blockraft_catalog::{DagLinks, DagNodeId, PinId, PinPhase, PinStepLimits};
 
 use crate::pins::pin::Pin;
 
@@ -40,7 +40,7 @@ impl Shares {
         found
     }
 
-    pub(super) fn step(&mut self, id: PinId, pin: &mut Pin, mut left: StepLimits, below: Below<'_>) {
+    pub(super) fn step(&mut self, id: PinId, pin: &mut Pin, mut left: PinStepLimits, below: Below<'_>) {
         if pin.is_converting {
             self.walk(pin, Work::Convert, None, &mut left, below);
             pin.is_converting = pin.has_work();
@@ -53,7 +53,14 @@ impl Shares {
         }
     }
 
-    fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<DagNodeId>, left: &mut StepLimits, below: Below<'_>) {
+    fn walk(
+        &mut self,
+        pin: &mut Pin,
+        work: Work,
+        first: Option<DagNodeId>,
+        left: &mut PinStepLimits,
+        below: Below<'_>,
+    ) {
         let (is_retry, due) = pin.begin_step();
         let mut due = due.into_iter();
         let mut stack = Vec::from_iter(first);

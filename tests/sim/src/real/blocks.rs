@@ -7,7 +7,7 @@ use blockraft_blocks::{
     Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock, VouchedStore,
     WriteError,
 };
-use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
 use tokio::time::sleep;
 
 use crate::coverage::CoveragePoint;
@@ -35,7 +35,7 @@ impl CheckedStore {
         result
     }
 
-    fn write(&self, block: VouchedBlock, space: WriteSpace) -> Result<PutOutcome, WriteError> {
+    fn write(&self, block: VouchedBlock, space: WriteSpaceAllowance) -> Result<PutOutcome, WriteError> {
         let Observer { boot, blocks, state, .. } = &*self.0;
         let block = block.verify().inspect_err(|error| {
             boot.env(|env| {
@@ -125,11 +125,11 @@ impl BlockStore for CheckedStore {
 #[async_trait]
 impl VouchedStore for CheckedStore {
     async fn put_vouched(&self, blocks: &[VouchedBlock]) -> Result<Vec<PutOutcome>, WriteError> {
-        self.sync(|| blocks.iter().map(|block| self.write(block.clone(), WriteSpace::Common)).collect()).await
+        self.sync(|| blocks.iter().map(|block| self.write(block.clone(), WriteSpaceAllowance::Common)).collect()).await
     }
 
     async fn put_vouched_reserved(&self, block: VouchedBlock) -> Result<PutOutcome, WriteError> {
-        self.sync(|| self.write(block, WriteSpace::Reserve)).await
+        self.sync(|| self.write(block, WriteSpaceAllowance::Reserve)).await
     }
 
     async fn get_vouched(&self, name: Multihash) -> Result<Option<VouchedBlock>, ReadError> {

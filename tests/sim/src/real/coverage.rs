@@ -1,12 +1,14 @@
 //! Derives coverage marks from the nodes' log events, messages and entries.
 
-use blockraft_catalog::tiering::ColdChange;
+use blockraft_catalog::tiering::TieringChange;
 use blockraft_catalog::{
     AnyCommand, Command, DagCommand, LifetimeCommand, Outcome, RecordedOutcome, RequestCommand, batch,
 };
-use blockraft_node_core::payloads::message::BulkHeader;
+use blockraft_node_core::payloads::message::BulkTransferHeader;
 use blockraft_types::Entry;
-use blockraft_types::frames::node::{self, ForwardReply, ForwardResult, NodeMessage, NotProposed, ReadIndexReply};
+use blockraft_types::frames::node::{
+    self, ForwardReply, ForwardResult, NodeMessage, ProposalRejection, ReadIndexReply,
+};
 use blockraft_types::frames::{FrameKind, frame};
 use bytes::Bytes;
 
@@ -22,7 +24,7 @@ pub(super) fn of_event(name: &str) -> Option<CoveragePoint> {
         "fetched_group" => CoveragePoint::Fetched,
         "held_commit_notice" => CoveragePoint::NoticeHeld,
         "proposal_overwritten" => CoveragePoint::Overwritten,
-        "range_read" => CoveragePoint::RangeRead,
+        "range_read" => CoveragePoint::LogReadId,
         "read_became_stale" => CoveragePoint::Doubted,
         "read_without_round" => CoveragePoint::ReadWithoutRound,
         "repair_done" => CoveragePoint::Repaired,
@@ -37,7 +39,7 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<CoveragePoint> {
     match frame {
         Frame::Transfer(bulk) => {
             let (header, _) = frame::decode(FrameKind::Exchange, bulk.header.clone()).ok()?;
-            matches!(header, BulkHeader::Fetched { .. }).then_some(CoveragePoint::Fetched)
+            matches!(header, BulkTransferHeader::Fetched { .. }).then_some(CoveragePoint::Fetched)
         }
         Frame::Encoded(bytes) => match node::decode(bytes.clone()).ok()? {
             NodeMessage::ForwardReply(ForwardReply { ticket, .. })
@@ -48,7 +50,7 @@ pub(crate) fn of_frame(frame: &Frame, boot: u64) -> Option<CoveragePoint> {
             }
             NodeMessage::ForwardReply(reply) => match reply.result {
                 ForwardResult::Committed { .. } => Some(CoveragePoint::Forwarded),
-                ForwardResult::NotProposed { reason: NotProposed::OtherTerm { .. }, .. } => {
+                ForwardResult::NotProposed { reason: ProposalRejection::OtherTerm { .. }, .. } => {
                     Some(CoveragePoint::OtherTerm)
                 }
                 _ => None,
@@ -64,12 +66,12 @@ pub(super) fn of_deposed_leader(frame: &Bytes) -> Option<CoveragePoint> {
     batch::decode(&forward.commands).ok()?.into_iter().find_map(|request| match request.command {
         AnyCommand::Dag(DagCommand::Cold(command)) => matches!(
             command.change,
-            ColdChange::Enqueue(..)
-                | ColdChange::Condemn(..)
-                | ColdChange::Forget(_)
-                | ColdChange::BeginCheckpoint(_)
-                | ColdChange::CompleteCheckpoint(..)
-                | ColdChange::PublishCheckpoint(_)
+            TieringChange::Enqueue(..)
+                | TieringChange::Condemn(..)
+                | TieringChange::Forget(_)
+                | TieringChange::BeginCheckpoint(_)
+                | TieringChange::CompleteCheckpoint(..)
+                | TieringChange::PublishCheckpoint(_)
         )
         .then_some(CoveragePoint::DeposedChangedBucket),
         AnyCommand::Dag(DagCommand::Request(

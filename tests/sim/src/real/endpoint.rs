@@ -11,7 +11,9 @@ use blockraft_node::internal::simulation::TaskId;
 use blockraft_node_core::payloads::message::ExchangeMessage;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
-use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::{
+    Bulk, BulkError, Incoming, NetworkPathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport,
+};
 use blockraft_types::NodeId;
 use blockraft_types::frames::node::{self, NodeMessage};
 use blockraft_types::frames::{FrameKind, frame};
@@ -146,7 +148,7 @@ impl Transport for Endpoint {
             bulk_bytes_in_flight: 0,
             bulks_sent: 0,
             bulks_refused: 0,
-            path: Some(PathStatus { round_trip: self.round_trip, mtu_bytes: 1_200 }),
+            path: Some(NetworkPathStatus { round_trip: self.round_trip, mtu_bytes: 1_200 }),
         };
         self.connections.lock().values().map(FrameSender::peer).map(status).collect()
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use blockraft_log::{
-    Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, MemoryLog, PersistError,
-    PersistedPart, ResetError, WriteTotals,
+    Anchor, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, LogWriteBatch, MemoryLog,
+    PersistError, PersistedWritePart, ResetError, WriteTotals,
 };
 use blockraft_types::{EntryKind, GroupId, LogIndex, PersistReceipt};
 
@@ -22,7 +22,7 @@ pub(super) struct CheckedLog {
 }
 
 impl CheckedLog {
-    fn check(&self, env: &mut Environment, batch: &Batch) {
+    fn check(&self, env: &mut Environment, batch: &LogWriteBatch) {
         let Observer { boot, blocks, .. } = &*self.observer;
         for entry in &batch.entries {
             if let EntryKind::Membership(membership) = &entry.head.kind {
@@ -49,7 +49,7 @@ impl LogStore for CheckedLog {
         self.log.load(group)
     }
 
-    fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         let boot = &self.observer.boot;
         boot.env(|env| batches.iter().for_each(|batch| self.check(env, batch))).ok_or(PersistError::Poisoned)?;
         let receipts = self.log.persist(batches)?;
@@ -81,7 +81,7 @@ impl LogStore for CheckedLog {
                 is_possible && env.delays.permille(150)
             };
             if boot.env(fails) == Some(true) {
-                self.observer.state.lock().failure = Some(PersistedPart::Nothing);
+                self.observer.state.lock().failure = Some(PersistedWritePart::Nothing);
                 return Err(ResetError::Failed { group, source: std::io::Error::other("injected failure").into() });
             }
             boot.env(|env| {

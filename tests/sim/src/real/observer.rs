@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 use blockraft_blocks::VouchedBlock;
 use blockraft_catalog::{AnyOutcome, OpenImports, Sessions};
 use blockraft_driver::status::RoleStatus;
-use blockraft_log::PersistedPart;
+use blockraft_log::PersistedWritePart;
 use blockraft_node::Node;
 use blockraft_node_core::member::components::MemberComponents;
-use blockraft_node_core::member::machine::{CatalogMachine, MachineObserver};
+use blockraft_node_core::member::machine::{CatalogMachine, StateMachineObserver};
 use blockraft_types::{Entry, LogIndex, Role, Term};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -39,7 +39,7 @@ pub(crate) struct State {
     /// The clients of the open requests.
     pub(super) requests: BTreeMap<u64, usize>,
     /// Set once a disk was told to fail: what a failing write to the log leaves on the disk.
-    pub(crate) failure: Option<PersistedPart>,
+    pub(crate) failure: Option<PersistedWritePart>,
     /// The writes and deletes under way in the block store.
     pub(super) store_writes: usize,
     pub(super) store_fails: bool,
@@ -118,7 +118,7 @@ impl Observer {
     }
 }
 
-impl MachineObserver<VouchedBlock> for Observer {
+impl StateMachineObserver<VouchedBlock> for Observer {
     fn applied(&self, machine: &CatalogMachine<VouchedBlock>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]) {
         let Some(replica) = self.replica.get() else { return };
         let term = self.state.lock().roles.as_ref().map(|roles| roles.borrow().term);

@@ -1,7 +1,7 @@
 //! Performs the clients' requests through a real node's API, and checks the responses.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AnyCommand, Command, Outcome, RecordedOutcome, RowPage};
+use blockraft_catalog::{AnyCommand, BlockRowPage, Command, Outcome, RecordedOutcome};
 use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{BlockCount, Consistency, ReadError, ReadResponse, WriteError, Written};
 use blockraft_node_core::member::write_machine::CompletedWrite;
@@ -23,7 +23,7 @@ pub(super) struct Request {
     /// The highest index of any response before the request.
     pub(super) min_index: LogIndex,
     /// The result of a listing.
-    pub(super) page: Option<RowPage>,
+    pub(super) page: Option<BlockRowPage>,
 }
 
 impl Request {
@@ -81,7 +81,7 @@ impl Request {
             }
             ClientOperation::List { after, limit, consistency } => {
                 let ReadResponse { value, position } = self.served(node.list(after, limit, consistency).await)?;
-                let page = self.page.insert(RowPage { rows: value.entries, next: value.next }).clone();
+                let page = self.page.insert(BlockRowPage { rows: value.entries, next: value.next }).clone();
                 return self.surveyed(Survey::Page { after, page }, consistency, position);
             }
             ClientOperation::Count(consistency) => {

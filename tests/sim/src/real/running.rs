@@ -4,11 +4,11 @@ use core::time::Duration;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
-use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, PersistedPart};
+use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, PersistedWritePart};
 use blockraft_node::internal::simulation::{BlockingWork, SimulatedProcess, TaskId};
 use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
-use blockraft_node_core::payloads::message::BulkHeader;
+use blockraft_node_core::payloads::message::BulkTransferHeader;
 use blockraft_types::NodeId;
 use blockraft_types::frames::{FrameKind, frame};
 use tokio::sync::Notify;
@@ -156,7 +156,7 @@ impl Running {
         coverage::of_frame(&frame, self.observer.boot.number).into_iter().for_each(|mark| env.meet(mark));
         let mut state = self.observer.state.lock();
         if let (Frame::Transfer(bulk), true, Some(replica)) = (&frame, state.was_full, self.observer.replica.get())
-            && let Ok((BulkHeader::Chunk { .. }, _)) = frame::decode(FrameKind::Exchange, bulk.header.clone())
+            && let Ok((BulkTransferHeader::Chunk { .. }, _)) = frame::decode(FrameKind::Exchange, bulk.header.clone())
         {
             state.lacked = replica.lacked(env);
         }
@@ -164,7 +164,7 @@ impl Running {
     }
 
     /// Lets the next write to a disk fail, or none.
-    pub(crate) fn set_failing(&self, failing: Option<FailingDisk>, reached: PersistedPart) {
+    pub(crate) fn set_failing(&self, failing: Option<FailingDisk>, reached: PersistedWritePart) {
         let nth = if failing == Some(FailingDisk::Log) { self.log_faults.writes() + 1 } else { 0 };
         self.log_faults.fail(FailingWrite { nth, reached });
         let mut state = self.observer.state.lock();

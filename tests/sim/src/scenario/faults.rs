@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::{BlockStore, Lookup, MemoryStore, Multihash};
 use blockraft_node_core::member::forced_recovery::StoppedMember;
 use blockraft_peers::known_members::ExitReason;
-use blockraft_protocol::health::{StopVerdict, can_stop, committed};
+use blockraft_protocol::health::{CanStopDecision, can_stop, committed};
 use tokio::time::{Instant, sleep};
 
 use crate::coverage::CoveragePoint;
@@ -91,7 +91,7 @@ async fn stop_if_allowed(cluster: &mut Cluster, node_index: usize) -> Option<()>
         first_commit = first_commit.or_else(|| committed(&seen));
         let verdict = can_stop(&seen, node_at(node_index), first_commit.unwrap_or_default());
         cluster.record.borrow_mut().say(format_args!("can node {} stop? {verdict:?}", node_index + 1));
-        if verdict == StopVerdict::Yes {
+        if verdict == CanStopDecision::Yes {
             break;
         }
         if Instant::now() >= deadline {

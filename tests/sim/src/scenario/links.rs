@@ -8,7 +8,9 @@ use async_trait::async_trait;
 use blockraft_node::internal::simulation;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
-use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
+use blockraft_transport::{
+    Bulk, BulkError, Incoming, NetworkPathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport,
+};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -159,7 +161,7 @@ impl Transport for Socket {
             bulk_bytes_in_flight: 0,
             bulks_sent: 0,
             bulks_refused: 0,
-            path: Some(PathStatus { round_trip: 2 * links.latency, mtu_bytes: 1_200 }),
+            path: Some(NetworkPathStatus { round_trip: 2 * links.latency, mtu_bytes: 1_200 }),
         };
         links.connections.iter().filter(|it| it.from == self.inboxes.owner).map(status).collect()
     }

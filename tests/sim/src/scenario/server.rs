@@ -15,7 +15,7 @@ use blockraft_node::internal::simulation::{self, SimulatedProcess};
 use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS};
 use blockraft_node_core::keeper::KeeperCatalog;
-use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::guarded::AdmittedPeersTransport;
 use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::{RemovalFence, fence_file};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, Transport};
@@ -99,7 +99,8 @@ impl Server {
         server.process.set_delays(move |_| Duration::from_millis(delays.below(4)));
 
         let socket = Arc::new(Socket::new(Arc::clone(links), peer));
-        let transport = GuardedTransport::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, WIRE_VERSIONS);
+        let transport =
+            AdmittedPeersTransport::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, WIRE_VERSIONS);
         for (other, _) in config.genesis.members().filter(|(other, _)| *other != peer.node) {
             transport.set_peer(other, format!("node-{other}:1").parse().ok());
         }

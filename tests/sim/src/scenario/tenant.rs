@@ -6,9 +6,9 @@ use std::io;
 use std::rc::Rc;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::internal::{Upload, UploadKind};
-use blockraft_node::{ChargeError, Consistency, Node, Owner, PinError, PinOptions, QuotaAccount, UnpinOptions};
+use blockraft_node::{Consistency, Node, Owner, PinError, PinOptions, QuotaAccount, QuotaChargeError, UnpinOptions};
 use tokio::time::sleep;
 
 use crate::coverage::CoveragePoint;
@@ -104,7 +104,9 @@ impl Tenant {
             self.is_amid_upload.set(false);
             result = match plan.ending {
                 Ending::Dropped => return None,
-                Ending::Failed => Err(AccessError::new("reading the request", io::Error::other("it is malformed"))),
+                Ending::Failed => {
+                    Err(BlockAccessError::new("reading the request", io::Error::other("it is malformed")))
+                }
                 Ending::Finished => {
                     self.unknown.set(self.unknown.get() + plan.blocks);
                     pin(&upload, plan.kind, &blocks).await
@@ -134,7 +136,7 @@ impl Tenant {
         Some(())
     }
 
-    async fn put(&self, upload: &Upload, blocks: &[Block]) -> Result<(), AccessError> {
+    async fn put(&self, upload: &Upload, blocks: &[Block]) -> Result<(), BlockAccessError> {
         for (index, batch) in blocks.chunks(2).enumerate() {
             upload.put_blocks(batch.to_vec()).await.inspect_err(|error| {
                 self.record
@@ -176,7 +178,7 @@ impl Tenant {
     }
 }
 
-async fn pin(upload: &Upload, kind: UploadKind, blocks: &[Block]) -> Result<(), AccessError> {
+async fn pin(upload: &Upload, kind: UploadKind, blocks: &[Block]) -> Result<(), BlockAccessError> {
     let roots = match kind {
         UploadKind::Pinned => blocks.len(),
         UploadKind::PartlyPinned => 1,
@@ -184,13 +186,13 @@ async fn pin(upload: &Upload, kind: UploadKind, blocks: &[Block]) -> Result<(), 
     };
     for block in blocks.iter().take(roots) {
         let pinned = upload.pin(vec![block.cid(Codec::RAW)], &PinOptions::default()).await?;
-        pinned.map_err(|error| AccessError::new("pinning", error))?;
+        pinned.map_err(|error| BlockAccessError::new("pinning", error))?;
     }
     Ok(())
 }
 
-fn is_refusal(error: &AccessError) -> bool {
-    error.source.downcast_ref::<ChargeError>().is_some_and(ChargeError::is_refusal)
+fn is_refusal(error: &BlockAccessError) -> bool {
+    error.source.downcast_ref::<QuotaChargeError>().is_some_and(QuotaChargeError::is_refusal)
 }
 
 const QUOTA_BLOCKS: usize = 4;

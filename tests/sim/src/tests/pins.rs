@@ -2,11 +2,11 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{
-    AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, DagCommand, MemoryTable, NewPin, PinRoot, Request,
-    RequestCommand, SessionLimits, StepLimits,
+    AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, DagCommand, MemoryTable, NewPin, PinRoot, PinStepLimits,
+    Request, RequestCommand, SessionLimits,
 };
 use blockraft_node_core::member::write_machine::CompletedWrite;
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, LogIndex, Position, Term};
 
 use crate::client_operation::ClientOperation;
 use crate::coverage::CoveragePoint;
@@ -27,7 +27,7 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn new(seed: u64) -> Self {
-        let steps = StepLimits { dag_nodes_max: 1 + seed as usize % 3, links_max: 1 + seed as usize % 4 };
+        let steps = PinStepLimits { dag_nodes_max: 1 + seed as usize % 3, links_max: 1 + seed as usize % 4 };
         let mut catalog =
             Catalog::open(MemoryTable::new(), GroupId(0), ChainDigest::from_bytes([0; 16])).expect("a new one");
         catalog.limit_steps(steps);
@@ -53,7 +53,7 @@ impl Pair {
         let position = Position { term: Term(1), index: LogIndex(index) };
         let chain = catalog.state().chain;
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
+        let head = EntryMetadata::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
         let entries = [Entry { head, body }];
         let outcome = catalog.apply(&entries, |_| None).expect("it is the next entry")[0].outcomes[0];
         let audit = PinAudit::checked(&catalog.reader())?;

@@ -2,7 +2,7 @@
 
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES};
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
-use blockraft_node::{AuditFinding, AuditScope, CatalogAudit};
+use blockraft_node::{AuditFinding, CatalogAudit, CatalogAuditScope};
 use blockraft_types::LogIndex;
 
 use crate::coverage::CoveragePoint;
@@ -27,7 +27,12 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
             continue;
         }
         if client.permille(300) {
-            drop(client.node.begin_catalog_audit([AuditScope::Digests, AuditScope::Holds][client.below(2)]).await);
+            drop(
+                client
+                    .node
+                    .begin_catalog_audit([CatalogAuditScope::Digests, CatalogAuditScope::Holds][client.below(2)])
+                    .await,
+            );
         }
     }
 }

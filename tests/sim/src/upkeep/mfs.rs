@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_catalog::{DagNodeId, Label, MFS_PIN, PinRoot, ReferenceChange, ReferenceTarget};
 use blockraft_files::dag::dag_pb::PbNode;
 use blockraft_files::mfs::{Change, CopySource, MfsDraft, MfsError, MfsStat, WriteOptions};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{Consistency, Mfs, NodeMfsError, PinOptions};
 use futures::future::{Either, join, join3, select};
@@ -65,7 +65,7 @@ async fn rename(client: &Client, mfs: &Mfs, from: String) -> Option<()> {
 async fn look(client: &Client) -> Option<()> {
     let began = Instant::now();
     let name = &token(client).await?;
-    let mfs = &client.node.folders().sharing_commits(true);
+    let mfs = &client.node.mfs().sharing_commits(true);
     if !client.node.is_leader() && client.boot.env(|env| env.parameters.faults.has(Fault::Pause))? {
         let delay = began.elapsed() * client.below(100) as u32 / 100;
         SimulatedProcess::new(0).spawn(pause_until_rename(client.library.clone(), SimulatedProcess::current()?, delay));
@@ -125,28 +125,28 @@ async fn root(client: &Client) -> Option<Cid> {
 }
 
 fn mfs(client: &Client) -> Mfs {
-    client.node.folders().sharing_commits(client.permille(700))
+    client.node.mfs().sharing_commits(client.permille(700))
 }
 
 #[async_trait]
 impl BlockAccess for Client {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let written = self.node.put_many_once(blocks).await.into_iter();
         written.map(|written| written.map(|_| PutOutcome::Created).map_err(failed)).collect()
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let found = self.node.get_many(names.to_vec(), Consistency::default()).await.map_err(failed)?;
         found.value.into_iter().map(|found| found.map_err(failed)).collect()
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         Ok(self.node.has_many(names, Consistency::default()).await.map_err(failed)?.value)
     }
 }
 
-fn failed(source: impl core::error::Error + Send + Sync + 'static) -> AccessError {
-    AccessError::new("calling the node", source)
+fn failed(source: impl core::error::Error + Send + Sync + 'static) -> BlockAccessError {
+    BlockAccessError::new("calling the node", source)
 }
 
 const NODE_PAUSE_MAX: Duration = Duration::from_secs(2);

@@ -3,7 +3,7 @@
 use core::cell::Cell;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::settings_records::{KeyRecord, SETTINGS};
+use blockraft_catalog::settings_records::{SETTINGS, SettingHeadRecord};
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::internal::SettingsWatch;
 use blockraft_node::{Consistency, ReferenceError};
@@ -99,8 +99,8 @@ impl SettingsStore for References {
         let expected = expected.map(ReferenceTarget);
         let target = target.map(ReferenceTarget);
         if name.starts_with(SETTINGS)
-            && let Some(Ok(KeyRecord { claimed, value: Some(runs) })) =
-                target.as_ref().map(ReferenceTarget::record::<KeyRecord>)
+            && let Some(Ok(SettingHeadRecord { claimed, value: Some(runs) })) =
+                target.as_ref().map(ReferenceTarget::record::<SettingHeadRecord>)
             && runs.last().is_some_and(|run| run.generation == claimed)
         {
             self.client.library.settings.lock().insert(claimed, self.value.clone());

@@ -2,8 +2,8 @@
 
 use blockraft_catalog::{
     CommandAuthor, DagNodeId, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode,
-    PinModes, PinNames, PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, ReferenceTarget, RequestCommand,
-    Uploads,
+    PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, ReferenceTarget, RequestCommand, UnpinModeFilter,
+    UnpinNameFilter, Uploads,
 };
 
 use crate::upkeep::client::Client;
@@ -45,8 +45,9 @@ async fn act(client: &Client) -> Option<()> {
         (0, Some((id, _))) => RequestCommand::ReleasePin(*id),
         (1, Some((id, pin))) => RequestCommand::AbandonPin { pin: *id, notes: pin.notes.clone() },
         (2 | 3, Some((_, pin))) => {
-            let names = if client.permille(600) { PinNames::All } else { PinNames::Only(pin.name.clone()) };
-            let selection = PinSelection::new(pin.root_with_cid_version(), PinModes::Both, names);
+            let names =
+                if client.permille(600) { UnpinNameFilter::All } else { UnpinNameFilter::Only(pin.name.clone()) };
+            let selection = PinSelection::new(pin.root_with_cid_version(), UnpinModeFilter::Both, names);
             if client.permille(600) {
                 RequestCommand::RemovePins(selection)
             } else {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{
-    DagCommand, DagNodeId, Label, NewPin, Notes, PIN_REQUEST_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot,
-    PinSelection, RequestCommand,
+    DagCommand, DagNodeId, Label, NewPin, Notes, PIN_REQUEST_NOTE, PinId, PinMode, PinRoot, PinSelection,
+    RequestCommand, UnpinModeFilter, UnpinNameFilter,
 };
-use blockraft_node::{CollectError, PinOptions, PinRequest, UnpinOptions};
+use blockraft_node::{GcPageError, PinOptions, PinRequest, UnpinOptions};
 
 use crate::coverage::CoveragePoint;
 use crate::upkeep::client::Client;
@@ -51,7 +51,7 @@ async fn act(client: &Client) -> Option<()> {
                     .ok()
                     .map(drop);
             }
-            let selection = PinSelection::new(pin.root_with_cid_version(), PinModes::Both, PinNames::All);
+            let selection = PinSelection::new(pin.root_with_cid_version(), UnpinModeFilter::Both, UnpinNameFilter::All);
             client.request(RequestCommand::RemovePins(selection)).await.map(drop)
         }
         (10..=13, Some((old, pin))) => {
@@ -95,7 +95,7 @@ async fn collect(client: &Client) -> Option<()> {
     let mut after = None;
     loop {
         let page = client.node.collect(after, COLLECTED_MAX as usize).await;
-        if let Err(CollectError::Pinning) = page {
+        if let Err(GcPageError::Pinning) = page {
             client.meet(CoveragePoint::GcPaused);
         }
         after = Some(page.ok()?.next.filter(|_| client.permille(700))?);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use blockraft_platform::{DataPath, FileExt, VolumeSpace, open_lock_file, sync_parent};
+use blockraft_platform::{DataPathGuard, FileExt, VolumeSpace, open_lock_file, sync_parent};
 use parking_lot::Mutex;
 #[cfg(unix)]
 use rustix::buffer::spare_capacity;
@@ -24,7 +24,7 @@ pub struct DirectoryDisk {
     #[cfg(unix)]
     directory: File,
     lock: File,
-    _data: DataPath,
+    _data: DataPathGuard,
 }
 
 impl Drop for DirectoryDisk {
@@ -55,7 +55,7 @@ impl DirectoryDisk {
         // The directory itself must survive a power cut, or its segments are lost.
         sync_parent(&path)?;
         Ok(Self {
-            _data: DataPath::mark(&path)?,
+            _data: DataPathGuard::mark(&path)?,
             path,
             #[cfg(unix)]
             directory,
@@ -67,11 +67,11 @@ impl DirectoryDisk {
 impl Disk for DirectoryDisk {
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let file = OpenOptions::new().create_new(true).read(true).write(true).open(self.path.join(name))?;
-        Ok(Arc::new(RealFile::new(file)))
+        Ok(Arc::new(DirectoryDiskFile::new(file)))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        Ok(Arc::new(RealFile::new(OpenOptions::new().read(true).write(true).open(self.path.join(name))?)))
+        Ok(Arc::new(DirectoryDiskFile::new(OpenOptions::new().read(true).write(true).open(self.path.join(name))?)))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -113,18 +113,18 @@ impl Disk for DirectoryDisk {
 }
 
 #[derive(Debug)]
-struct RealFile {
+struct DirectoryDiskFile {
     file: File,
     streaming: Mutex<WritebackWindow>,
 }
 
-impl RealFile {
+impl DirectoryDiskFile {
     fn new(file: File) -> Self {
         Self { file, streaming: Mutex::default() }
     }
 }
 
-impl DiskFile for RealFile {
+impl DiskFile for DirectoryDiskFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut done = 0;
         while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {

@@ -51,7 +51,7 @@ struct MemoryDiskState {
     unsynced_names: Vec<(String, Option<FileId>)>,
     next_file: FileId,
     steps: u64,
-    power: PowerState,
+    power: SimulatedPowerState,
     bad_sectors: Vec<BadSector>,
     counters: DiskCounters,
     #[cfg(test)]
@@ -81,7 +81,7 @@ pub struct DiskCounters {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PowerState {
+enum SimulatedPowerState {
     On,
     /// The power goes off in the middle of the step with the given number.
     OffAt(u64),
@@ -118,7 +118,7 @@ impl MemoryDisk {
                 unsynced_names: Vec::new(),
                 next_file: 0,
                 steps: 0,
-                power: PowerState::On,
+                power: SimulatedPowerState::On,
                 bad_sectors: Vec::new(),
                 counters: DiskCounters::default(),
                 #[cfg(test)]
@@ -196,7 +196,7 @@ impl MemoryDisk {
     /// From then on every call fails.
     pub fn cut_power_after(&self, steps: u64) {
         let mut state = self.state.lock();
-        state.power = PowerState::OffAt(state.steps + steps);
+        state.power = SimulatedPowerState::OffAt(state.steps + steps);
     }
 
     /// Lets `steps` more steps succeed, and makes the next one fail, perhaps half done.
@@ -204,7 +204,7 @@ impl MemoryDisk {
     /// After a failed sync of a file, the unsynced data can still be read, but is never written, as on Linux.
     pub fn fail_after(&self, steps: u64) {
         let mut state = self.state.lock();
-        state.power = PowerState::FailsAt(state.steps + steps);
+        state.power = SimulatedPowerState::FailsAt(state.steps + steps);
     }
 
     /// Turns the power off, if it is on, and then on again.
@@ -258,23 +258,24 @@ impl MemoryDiskState {
     }
 
     fn powered(&self) -> io::Result<()> {
-        if self.power == PowerState::Off { Err(io::Error::other("the power is off")) } else { Ok(()) }
+        if self.power == SimulatedPowerState::Off { Err(io::Error::other("the power is off")) } else { Ok(()) }
     }
 
     /// Counts a step and decides whether it succeeds.
-    fn step(&mut self) -> io::Result<OperationOutcome> {
+    fn step(&mut self) -> io::Result<DiskOperationOutcome> {
         self.powered()?;
         let number = self.steps;
         self.steps += 1;
         Ok(match self.power {
-            PowerState::OffAt(at) if number >= at => {
-                self.power = PowerState::Off;
-                OperationOutcome::Breaks
+            SimulatedPowerState::OffAt(at) if number >= at => {
+                self.power = SimulatedPowerState::Off;
+                DiskOperationOutcome::Breaks
             }
-            PowerState::FailsAt(at) if number == at => OperationOutcome::Breaks,
-            PowerState::On | PowerState::Off | PowerState::OffAt(_) | PowerState::FailsAt(_) => {
-                OperationOutcome::GoesThrough
-            }
+            SimulatedPowerState::FailsAt(at) if number == at => DiskOperationOutcome::Breaks,
+            SimulatedPowerState::On
+            | SimulatedPowerState::Off
+            | SimulatedPowerState::OffAt(_)
+            | SimulatedPowerState::FailsAt(_) => DiskOperationOutcome::GoesThrough,
         })
     }
 
@@ -326,7 +327,7 @@ impl MemoryDiskState {
                 names.values_mut().filter(|named| **named == id).for_each(|named| *named = renewed);
             }
         }
-        self.power = PowerState::On;
+        self.power = SimulatedPowerState::On;
     }
 
     /// Leaves the old or the new state of each unsynced sector, and of the length.
@@ -348,13 +349,13 @@ impl MemoryDiskState {
     }
 }
 
-enum OperationOutcome {
+enum DiskOperationOutcome {
     GoesThrough,
     /// The step may do a part of its work, and then fails.
     Breaks,
 }
 
-impl OperationOutcome {
+impl DiskOperationOutcome {
     fn conclude(self) -> io::Result<()> {
         match self {
             Self::GoesThrough => Ok(()),
@@ -516,7 +517,7 @@ impl DiskFile for MemoryFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.state.lock();
         let step = state.step()?;
-        if matches!(step, OperationOutcome::Breaks) && state.power != PowerState::Off {
+        if matches!(step, DiskOperationOutcome::Breaks) && state.power != SimulatedPowerState::Off {
             // As in a kernel: pages that couldn't be written count as clean, and no later sync writes them.
             state.file(self.file)?.dirty_sectors.clear();
         }

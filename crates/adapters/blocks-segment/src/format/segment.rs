@@ -17,7 +17,7 @@ pub struct SegmentHeader {
 
 /// The result of decoding a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HeaderFound {
+pub enum DecodedSegmentHeader {
     /// A header of the current version.
     Current(SegmentHeader),
     /// An intact header of a version we don't know.
@@ -50,13 +50,13 @@ impl SegmentHeader {
 
     /// Reads the header from a file's first bytes, from whichever copy is intact.
     #[must_use]
-    pub fn decode(bytes: &[u8]) -> HeaderFound {
+    pub fn decode(bytes: &[u8]) -> DecodedSegmentHeader {
         let copies = [Some(bytes), bytes.get(SECOND_COPY_FROM..)];
-        copies.into_iter().flatten().find_map(decode_copy).unwrap_or(HeaderFound::Damaged)
+        copies.into_iter().flatten().find_map(decode_copy).unwrap_or(DecodedSegmentHeader::Damaged)
     }
 }
 
-fn decode_copy(bytes: &[u8]) -> Option<HeaderFound> {
+fn decode_copy(bytes: &[u8]) -> Option<DecodedSegmentHeader> {
     let mut fields = FieldReader(bytes);
     let covered = bytes.get(..COPY_BYTES - 4)?;
     (fields.array()? == MAGIC).then_some(())?;
@@ -64,7 +64,11 @@ fn decode_copy(bytes: &[u8]) -> Option<HeaderFound> {
     fields.bytes(6)?;
     let header = SegmentHeader { number: fields.u64()?, mark: RecordMagic(fields.array()?) };
     (fields.u32()? == crc32c::crc32c(covered)).then_some(())?;
-    Some(if version == VERSION { HeaderFound::Current(header) } else { HeaderFound::Newer { version } })
+    Some(if version == VERSION {
+        DecodedSegmentHeader::Current(header)
+    } else {
+        DecodedSegmentHeader::Newer { version }
+    })
 }
 
 /// Where the records of a segment begin.

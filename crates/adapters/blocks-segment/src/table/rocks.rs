@@ -7,7 +7,8 @@ use std::{fs, io};
 use blockraft_table::table::{FlushError, ReadError, WriteError};
 use blockraft_table::{Table, View, WriteBatch};
 use blockraft_table_rocksdb::{
-    BackgroundErrors, BufferedTable, DatabaseHealth, IfMissing, Options, RocksTable as OrderedTable, WatchedTable,
+    BackgroundErrorPolicy, BufferedTable, DatabaseHealth, HealthTrackingTable, MissingDatabasePolicy, Options,
+    RocksTable as OrderedTable,
 };
 use tracing::warn;
 
@@ -15,7 +16,7 @@ use crate::table::error::io_error;
 
 /// A separate RocksDB database.
 pub struct RocksTable {
-    table: WatchedTable<BufferedTable>,
+    table: HealthTrackingTable<BufferedTable>,
 }
 
 impl RocksTable {
@@ -46,9 +47,9 @@ impl RocksTable {
     /// As [`open_bounded`](Self::open_bounded), and reports damage to `health`.
     pub(crate) fn open_watched(health: Arc<DatabaseHealth>, limits: Options) -> io::Result<Self> {
         // Puts are refused while the disk is full, and are accepted again when it has free space.
-        let options = Options { background_errors: BackgroundErrors::Resumed, ..limits };
+        let options = Options { background_errors: BackgroundErrorPolicy::Resumed, ..limits };
         let open = || {
-            OrderedTable::open(health.path(), &options, IfMissing::Made)
+            OrderedTable::open(health.path(), &options, MissingDatabasePolicy::Made)
                 .map_err(|error| ReadError { source: error.into() })
         };
         wipe_if_damaged(&health)?;
@@ -60,7 +61,7 @@ impl RocksTable {
             opened => opened,
         };
         let table = table.map_err(|error| io_error(error.source))?;
-        Ok(Self { table: WatchedTable::new(BufferedTable::new(table, options.buffer_bytes()), health) })
+        Ok(Self { table: HealthTrackingTable::new(BufferedTable::new(table, options.buffer_bytes()), health) })
     }
 }
 

@@ -8,12 +8,12 @@ use futures::executor::block_on;
 use super::{block, small};
 use crate::active::file_name;
 use crate::disk::Disk;
-use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, Write, Written};
+use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenFileLimits, SegmentStore, Segments, Write, Written};
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, files: usize) -> Segments {
     let disk = Arc::new(disk.clone());
     let table = Arc::new(table.clone());
-    Segments::open_bounded(disk, table, small(), OpenFiles::new(files)).unwrap()
+    Segments::open_bounded(disk, table, small(), OpenFileLimits::new(files)).unwrap()
 }
 
 #[test]

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::open;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::record::HEADER_BYTES_MAX;
-use crate::format::segment::{HeaderFound, RECORDS_FROM};
+use crate::format::segment::{DecodedSegmentHeader, RECORDS_FROM};
 use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::{CompactionThreshold, MemoryDisk, MemoryTable, OpenError, Write};
 
@@ -173,7 +173,7 @@ proptest! {
         let mut bytes = header.encode();
         prop_assert_eq!(bytes.len() as u64, RECORDS_FROM);
         bytes[at] ^= 0x10;
-        prop_assert_eq!(SegmentHeader::decode(&bytes), HeaderFound::Current(header));
+        prop_assert_eq!(SegmentHeader::decode(&bytes), DecodedSegmentHeader::Current(header));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use blockraft_test_inputs::check_parser;
 
 use super::{block, open};
 use crate::format::footer::{self, TRAILER_BYTES};
-use crate::format::segment::HeaderFound;
+use crate::format::segment::DecodedSegmentHeader;
 use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::{MemoryDisk, MemoryTable};
 
@@ -30,8 +30,8 @@ fn mutated_record_headers_round_trip() {
 #[test]
 fn mutated_segment_headers_round_trip() {
     check_parser(&[&SEALED[..32]], |covered| {
-        let HeaderFound::Current(header) = SegmentHeader::decode(&with_crc(covered)) else { return false };
-        assert_eq!(SegmentHeader::decode(&header.encode()), HeaderFound::Current(header));
+        let DecodedSegmentHeader::Current(header) = SegmentHeader::decode(&with_crc(covered)) else { return false };
+        assert_eq!(SegmentHeader::decode(&header.encode()), DecodedSegmentHeader::Current(header));
         true
     });
 }
@@ -105,7 +105,9 @@ fn entries_of(table: &[u8]) -> Option<Vec<FooterEntry>> {
 
 /// The trailer of [`SEALED`].
 fn trailer() -> SegmentTrailer {
-    let HeaderFound::Current(header) = SegmentHeader::decode(SEALED) else { panic!("the golden segment has a header") };
+    let DecodedSegmentHeader::Current(header) = SegmentHeader::decode(SEALED) else {
+        panic!("the golden segment has a header")
+    };
     SegmentTrailer::decode(&SEALED[SEALED.len() - TRAILER_BYTES..], header.mark, SEALED.len() as u64).unwrap()
 }
 

@@ -12,7 +12,7 @@ use super::unread::{fail, heal};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
 use crate::rebuilder::IndexRebuilder;
-use crate::{Disk, MemoryDisk, OpenFiles, Options, SegmentStore};
+use crate::{Disk, MemoryDisk, OpenFileLimits, Options, SegmentStore};
 
 fn open(directory: &TempDir) -> SegmentStore {
     let options = Options { reserve_bytes: 0, extent_bytes: 4 << 10, ..Options::default() };
@@ -118,7 +118,8 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
     let disk = MemoryDisk::new(1);
     let open = || {
         let index = directory.path().join("index");
-        let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFiles::default());
+        let rebuilder =
+            IndexRebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFileLimits::default());
         SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
     };
     block_on(open().put_many(&blocks())).unwrap();
@@ -136,7 +137,7 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
 fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
     let index = directory.path().join("index");
     let options = Options { segment_records_max: 250, ..super::small() };
-    let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, options, OpenFiles::default());
+    let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, options, OpenFileLimits::default());
     SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
 }
 

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, PutOutcome, WriteErr
 use futures::executor::block_on;
 use futures::future::{join, try_join_all};
 
-use crate::size_limit::SizeLimit;
+use crate::size_limit::StoreSizeLimit;
 use crate::{CompactionThreshold, Disk, MemoryDisk, MemoryTable, Options, SegmentStore, Segments, Write, Written};
 
 const BOUND: u64 = 4 << 20;
@@ -34,7 +34,7 @@ fn deletes(numbers: impl Iterator<Item = u64>) -> Vec<Write> {
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, bound: Option<u64>) -> Segments {
     let mut segments = Segments::open(Arc::new(disk.clone()), Arc::new(table.clone()), Options::default()).unwrap();
-    segments.set_size_limit(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
+    segments.set_size_limit(bound.map(|bytes| StoreSizeLimit::new(bytes).unwrap())).unwrap();
     segments
 }
 
@@ -127,7 +127,7 @@ fn a_store_far_above_its_new_bound_shrinks() {
     let disk = MemoryDisk::new(1);
     let mut segments = open(&disk, &MemoryTable::new(), None);
     segments.write(&puts(0..3 * BLOCKS)).unwrap();
-    segments.set_size_limit(Some(SizeLimit::new(BOUND).unwrap())).unwrap();
+    segments.set_size_limit(Some(StoreSizeLimit::new(BOUND).unwrap())).unwrap();
     let new = puts(3 * BLOCKS..3 * BLOCKS + 1);
     assert!(matches!(segments.write(&new).unwrap()[0], Written::BeyondSizeLimit { free_bytes: 0, .. }));
     let kept = 3 * BLOCKS - BLOCKS / 2..3 * BLOCKS;
@@ -147,7 +147,7 @@ fn a_round_of_the_writer_removes_several_dead_segments_and_copies_no_half_dead_o
         segments.write(&puts(0..BLOCKS / 4 * 3)).unwrap();
         // A segment has 30 blocks.
         segments.write(&deletes(0..8 * 30 + 20)).unwrap();
-        segments.set_size_limit(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
+        segments.set_size_limit(bound.map(|bytes| StoreSizeLimit::new(bytes).unwrap())).unwrap();
         segments.remove_dead().unwrap();
         assert_eq!((segments.status().segments_removed, segments.status().bytes_copied), (removed, 0));
         assert_eq!(segments.has_compaction_due(CompactionThreshold::Lazy), bound.is_none());

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_blocks::suite::{self, Damage, OpenFailure, Persistence, StoreFactory};
+use blockraft_blocks::suite::{self, DamageInjectionOutcome, OpenFailure, Persistence, StoreFactory};
 use blockraft_blocks::{BlockStore, Multihash};
 use futures::executor::block_on;
 use tempfile::TempDir;
@@ -31,14 +31,14 @@ impl StoreFactory for InDirectories {
         Ok(Arc::new(SegmentStore::open(place.path(), Options { reserve_bytes: 0, ..small() })?))
     }
 
-    async fn damage(&self, place: &TempDir, multihash: &Multihash) -> Damage {
+    async fn damage(&self, place: &TempDir, multihash: &Multihash) -> DamageInjectionOutcome {
         let names = fs::read_dir(place.path()).unwrap().map(|entry| entry.unwrap().path());
         for path in names.filter(|path: &PathBuf| path.extension().is_some_and(|extension| extension == "segment")) {
             let mut bytes = fs::read(&path).unwrap();
             if let Some(at) = first_body_byte(&bytes, multihash) {
                 bytes[at] ^= 1;
                 fs::write(&path, bytes).unwrap();
-                return Damage::Done;
+                return DamageInjectionOutcome::Done;
             }
         }
         panic!("no segment holds {multihash}");
@@ -69,11 +69,11 @@ impl StoreFactory for InMemory {
         Ok(Arc::new(SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(table.clone()), *options)?))
     }
 
-    async fn damage(&self, (disk, _, _): &Self::Place, multihash: &Multihash) -> Damage {
+    async fn damage(&self, (disk, _, _): &Self::Place, multihash: &Multihash) -> DamageInjectionOutcome {
         let name = "0000000000000001.segment";
         let at = first_body_byte(&disk.bytes_of(name).unwrap(), multihash).unwrap();
         assert!(disk.flip_bit(name, at as u64, 3));
-        Damage::Done
+        DamageInjectionOutcome::Done
     }
 
     fn cramped_place(&self) -> Option<Self::Place> {

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use blockraft_blocks::fault::{FaultConfig, SyncBehavior};
-use blockraft_blocks::suite::Violation;
+use blockraft_blocks::suite::StoreContractViolation;
 use blockraft_blocks::suite::crash::{self, CrashTestReport};
 use blockraft_blocks::{BlockStore, FaultyStore};
 use blockraft_blocks_segment::{Options, SegmentStore};
@@ -39,7 +39,7 @@ fn campaign(
     name: &str,
     rounds: u64,
     wrap: impl Fn(Arc<dyn BlockStore>) -> Arc<dyn BlockStore>,
-) -> Option<Result<CrashTestReport, Violation>> {
+) -> Option<Result<CrashTestReport, StoreContractViolation>> {
     if let Some(directory) = std::env::var_os("BLOCKRAFT_CRASH_CHILD") {
         let round = std::env::var("BLOCKRAFT_CRASH_ROUND").unwrap().parse().unwrap();
         let store = SegmentStore::open(directory, options()).unwrap();

@@ -9,14 +9,14 @@ use std::process::{Command as Process, Stdio};
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::{
-    BatchLimits, Catalog, CatalogState, Command, DagLinks, DagNodeId, ExportRow, MemoryTable, OpenImports, PinMode,
-    Request, Sessions, SnapshotImporter, Table, batch,
+    BatchLimits, Catalog, CatalogState, Command, DagLinks, DagNodeId, MemoryTable, OpenImports, PinMode, Request,
+    Sessions, SnapshotExportRow, SnapshotImporter, Table, batch,
 };
 use blockraft_table::table::{Change, FlushError, View, WriteBatch, WriteError};
 use blockraft_test_inputs::rounds;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, RequestId, Sequence,
-    SessionId, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, ImportId, LogIndex, Position, RequestId,
+    SessionId, SessionSequenceNumber, Term,
 };
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -124,7 +124,7 @@ impl Log {
         let opens = number.is_multiple_of(SESSION_EVERY).then(|| Command::OpenSession.into());
         let body = batch::encode(opens.into_iter().chain(requests), BatchLimits::default()).unwrap();
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(self.chain, self.position, EntryKind::Command, body.len() as u32, digest);
+        let head = EntryMetadata::chained(self.chain, self.position, EntryKind::Command, body.len() as u32, digest);
         self.chain = head.chain;
         Entry { head, body }
     }
@@ -143,8 +143,8 @@ fn named(block: u64) -> Multihash {
 fn request_id(number: u64, choice: u64) -> RequestId {
     let opened = LogIndex((number / SESSION_EVERY - choice % 3 % (number / SESSION_EVERY + 1)) * SESSION_EVERY);
     let sequence = number % SESSION_EVERY;
-    let first_unanswered = Sequence(sequence.saturating_sub(choice % 20));
-    RequestId { session: SessionId { opened, number: 0 }, sequence: Sequence(sequence), first_unanswered }
+    let first_unanswered = SessionSequenceNumber(sequence.saturating_sub(choice % 20));
+    RequestId { session: SessionId { opened, number: 0 }, sequence: SessionSequenceNumber(sequence), first_unanswered }
 }
 
 #[test]
@@ -354,7 +354,7 @@ fn live_and_die(dir: &Path, conduct: Conduct, round: u64) -> Heard {
 }
 
 /// The full content of a catalog, as a snapshot represents it.
-fn image<T: Table>(catalog: &Catalog<T>) -> (CatalogState, Vec<ExportRow>, Sessions, OpenImports) {
+fn image<T: Table>(catalog: &Catalog<T>) -> (CatalogState, Vec<SnapshotExportRow>, Sessions, OpenImports) {
     let reader = catalog.reader();
     let page = reader.list(None, 1000).unwrap().value;
     assert_eq!(page.next, None, "500 blocks fit on a page");

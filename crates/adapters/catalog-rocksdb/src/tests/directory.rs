@@ -10,7 +10,7 @@ use blockraft_table::{Change, WriteBatch};
 use rocksdb::{DB, Options};
 use tempfile::TempDir;
 
-use crate::{CreateError, OpenError, RocksTable, RocksTableOptions};
+use crate::{CreateTableError, OpenError, RocksTable, RocksTableOptions};
 
 const OPTIONS: RocksTableOptions = RocksTableOptions { memtable_bytes: 1 << 20, cache_bytes: 1 << 20 };
 
@@ -52,7 +52,7 @@ fn a_directory_is_formatted_once_and_keeps_what_it_has() {
     table.write(set("kept")).unwrap();
     table.flush().unwrap();
     drop(table);
-    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Exists { .. })));
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateTableError::Exists { .. })));
     let table = RocksTable::open(temp_dir.path(), &OPTIONS).unwrap();
     assert_eq!(table.view().get(b"kept").unwrap().as_deref(), Some(&b"kept"[..]));
 }
@@ -62,7 +62,7 @@ fn a_directory_in_use_is_locked() {
     let temp_dir = tempfile::tempdir().unwrap();
     let _table = RocksTable::create(temp_dir.path(), &OPTIONS).unwrap();
     assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::Locked { .. })));
-    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Locked { .. })));
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateTableError::Locked { .. })));
 }
 
 /// RocksDB's messages contain the file name, and a directory may be named like a lock.
@@ -81,7 +81,7 @@ fn another_programs_database_is_foreign() {
     let temp_dir = tempfile::tempdir().unwrap();
     foreign(temp_dir.path(), b"some key", b"some value");
     assert!(matches!(RocksTable::open(temp_dir.path(), &OPTIONS), Err(OpenError::Foreign { .. })));
-    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateError::Foreign { .. })));
+    assert!(matches!(RocksTable::create(temp_dir.path(), &OPTIONS), Err(CreateTableError::Foreign { .. })));
 }
 
 #[test]

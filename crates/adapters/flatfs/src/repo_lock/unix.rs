@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, Mode, OFlags, fcntl_lock};
 use rustix::io::Errno;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 
 /// One share of this process's lock on a `repo.lock`.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(crate) struct RepoLock(FileId);
 
 impl RepoLock {
     /// `None` if `repository` has no lock file that this process can open or create, or its file system has no locks.
-    pub(crate) fn acquire(repository: &Path, access: Access) -> io::Result<Option<Self>> {
+    pub(crate) fn acquire(repository: &Path, access: AccessMode) -> io::Result<Option<Self>> {
         let path = repository.join("repo.lock");
         let current_id = || fs::metadata(&path).ok().as_ref().map(file_id);
         let mut held = HELD.lock();
@@ -61,14 +61,14 @@ impl Drop for RepoLock {
     }
 }
 
-fn open(repository: &Path, path: &Path, access: Access) -> io::Result<Option<File>> {
+fn open(repository: &Path, path: &Path, access: AccessMode) -> io::Result<Option<File>> {
     let open = |flags| {
         let flags = flags | OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
         rustix::fs::open(path, flags, Mode::from_raw_mode(0o600)).map(File::from)
     };
     let is_kubo_repository = || repository.join("datastore_spec").try_exists().unwrap_or(false);
     let file = match open(OFlags::empty()) {
-        Err(Errno::NOENT) if access == Access::ReadWrite && is_kubo_repository() => {
+        Err(Errno::NOENT) if access == AccessMode::ReadWrite && is_kubo_repository() => {
             // `EXCL` follows no symbolic link, so only a file that is really new changes its owner.
             let created = open(OFlags::CREATE | OFlags::EXCL).inspect(|file| hand_over(file, repository));
             created.or_else(|error| if error == Errno::EXIST { open(OFlags::empty()) } else { Err(error) })

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::os::windows::fs::OpenOptionsExt;
 use std::path::Path;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 
 #[derive(Debug)]
 pub(crate) struct RepoLock {
@@ -16,8 +16,9 @@ pub(crate) struct RepoLock {
 
 impl RepoLock {
     /// `None` if `repository` has no lock file that this process can open or create.
-    pub(crate) fn acquire(repository: &Path, access: Access) -> io::Result<Option<Self>> {
-        let creates = access == Access::ReadWrite && repository.join("datastore_spec").try_exists().unwrap_or(false);
+    pub(crate) fn acquire(repository: &Path, access: AccessMode) -> io::Result<Option<Self>> {
+        let creates =
+            access == AccessMode::ReadWrite && repository.join("datastore_spec").try_exists().unwrap_or(false);
         let mut options = File::options();
         options.read(true).write(creates).create(creates).share_mode(FILE_SHARE_READ | FILE_SHARE_WRITE);
         match options.open(repository.join("repo.lock")) {

@@ -8,7 +8,7 @@ use blockraft_platform::VolumeSpace;
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, mkdirat, openat, renameat, statat, unlinkat};
 use rustix::io::Errno;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 
 /// The open directory. `syncfs` on it reports the write errors since it was opened.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ impl RootDirectory {
     /// Unix locks the directory itself.
     pub(crate) const LOCK_FILE: Option<&str> = None;
 
-    pub(crate) fn lock(path: &Path, _: Access) -> Result<Self, TryLockError> {
+    pub(crate) fn lock(path: &Path, _: AccessMode) -> Result<Self, TryLockError> {
         let directory = File::open(path).map_err(TryLockError::Error)?;
         directory.try_lock()?;
         Ok(Self(directory))
@@ -79,7 +79,7 @@ impl Drop for RootDirectory {
 }
 
 /// Syncs a file or a directory. On macOS, it may stay in the drive's cache until [`RootDirectory::sync`], which is far slower.
-pub(crate) fn sync_path(path: &Path, _: Access) -> io::Result<()> {
+pub(crate) fn sync_path(path: &Path, _: AccessMode) -> io::Result<()> {
     let file = File::from(rustix::fs::open(path, OFlags::RDONLY | OPEN, Mode::empty())?);
     let found = file.metadata()?;
     if found.is_file() || found.is_dir() { Ok(rustix::fs::fsync(file)?) } else { Ok(()) }

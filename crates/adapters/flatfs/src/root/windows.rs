@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_platform::{VolumeSpace, sync_directory};
 
-use crate::access::Access;
+use crate::access::AccessMode;
 
 #[derive(Debug)]
 pub(crate) struct RootDirectory {
@@ -19,19 +19,19 @@ impl RootDirectory {
     pub(crate) const LOCK_FILE: Option<&str> = Some(LOCK);
 
     /// A read-only store creates no lock file, so it only checks that there is no writer now.
-    pub(crate) fn lock(path: &Path, access: Access) -> Result<Self, TryLockError> {
+    pub(crate) fn lock(path: &Path, access: AccessMode) -> Result<Self, TryLockError> {
         fs::metadata(path).map_err(TryLockError::Error)?;
         let mut options = File::options();
         match access {
-            Access::ReadOnly => options.read(true),
-            Access::ReadWrite => options.write(true).create(true).custom_flags(FILE_FLAG_DELETE_ON_CLOSE),
+            AccessMode::ReadOnly => options.read(true),
+            AccessMode::ReadWrite => options.write(true).create(true).custom_flags(FILE_FLAG_DELETE_ON_CLOSE),
         };
         let lock = match options.share_mode(0).open(path.join(LOCK)) {
             Ok(lock) => Some(lock),
             Err(error) if error.raw_os_error() == Some(ERROR_SHARING_VIOLATION) => {
                 return Err(TryLockError::WouldBlock);
             }
-            Err(error) if error.kind() == ErrorKind::NotFound && access == Access::ReadOnly => None,
+            Err(error) if error.kind() == ErrorKind::NotFound && access == AccessMode::ReadOnly => None,
             Err(error) => return Err(TryLockError::Error(error)),
         };
         Ok(Self { path: path.to_owned(), _lock: lock })
@@ -78,12 +78,12 @@ impl RootDirectory {
 }
 
 /// Syncs a file or a directory. That needs the right to write, which a read-only store may lack.
-pub(crate) fn sync_path(path: &Path, access: Access) -> io::Result<()> {
+pub(crate) fn sync_path(path: &Path, access: AccessMode) -> io::Result<()> {
     if fs::metadata(path)?.is_dir() {
         return sync_directory(path);
     }
     match File::options().write(true).open(path) {
-        Err(error) if error.kind() == ErrorKind::PermissionDenied && access == Access::ReadOnly => Ok(()),
+        Err(error) if error.kind() == ErrorKind::PermissionDenied && access == AccessMode::ReadOnly => Ok(()),
         file => file?.sync_all(),
     }
 }

@@ -7,7 +7,7 @@ use blockraft_raft_blocks::suite::{self, StoreFactory};
 use futures::executor::block_on;
 use tempfile::TempDir;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 use crate::store::Flatfs;
 use crate::tests::sample::open_without_syncfs;
 
@@ -35,6 +35,6 @@ fn flatfs_conforms() {
 
 #[test]
 fn flatfs_conforms_without_syncfs() {
-    let factory = Factory(tempfile::tempdir().unwrap(), |path| open_without_syncfs(path, Access::ReadWrite));
+    let factory = Factory(tempfile::tempdir().unwrap(), |path| open_without_syncfs(path, AccessMode::ReadWrite));
     block_on(suite::run(factory)).unwrap();
 }

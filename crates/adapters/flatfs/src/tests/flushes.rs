@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use blockraft_raft_blocks::CidStore;
 use futures::executor::block_on;
 
-use crate::access::Access;
+use crate::access::AccessMode;
 use crate::file_system::FileSystem;
 use crate::tests::sample::{FILE, KEY, kind, new_store, open_without_syncfs, put, raw, sample, write};
 
@@ -31,7 +31,7 @@ fn syncfs_is_used_only_on_known_file_systems() {
 #[test]
 fn a_flush_without_syncfs_visits_the_changed_files_and_its_failure_is_final() {
     let directory = tempfile::tempdir().unwrap();
-    let store = open_without_syncfs(&directory, Access::ReadWrite);
+    let store = open_without_syncfs(&directory, AccessMode::ReadWrite);
     put(&store, sample()).unwrap();
     block_on(store.flush()).unwrap();
     let file = directory.path().join(FILE);
@@ -60,9 +60,9 @@ fn the_first_flush_without_syncfs_visits_all_blocks_and_no_foreign_file() {
         write(&directory, foreign, b"");
         make_unopenable(&directory.path().join(foreign));
     }
-    block_on(open_without_syncfs(&directory, Access::ReadWrite).flush()).unwrap();
+    block_on(open_without_syncfs(&directory, AccessMode::ReadWrite).flush()).unwrap();
     make_unopenable(&directory.path().join(FILE));
-    block_on(open_without_syncfs(&directory, Access::ReadWrite).flush()).unwrap_err();
+    block_on(open_without_syncfs(&directory, AccessMode::ReadWrite).flush()).unwrap_err();
 }
 
 #[cfg(target_os = "linux")]
@@ -101,13 +101,13 @@ fn without_a_reliable_eviction_a_put_rewrites_a_file_from_before_the_open() {
     let inode = || fs::metadata(&file).unwrap().ino();
     let first = inode();
 
-    let read_only = open_without_syncfs(&directory, Access::ReadOnly);
+    let read_only = open_without_syncfs(&directory, AccessMode::ReadOnly);
     put(&read_only, sample()).unwrap();
     assert_eq!(kind(put(&read_only, raw(b"new"))), ErrorKind::PermissionDenied);
     drop(read_only);
 
     // A replay must also work on a full store, and a read before it must not make the file trusted.
-    let store = open_without_syncfs(&directory, Access::ReadWrite).with_reserve(u64::MAX);
+    let store = open_without_syncfs(&directory, AccessMode::ReadWrite).with_reserve(u64::MAX);
     block_on(store.get(&sample().0)).unwrap();
     assert_eq!(inode(), first);
     put(&store, sample()).unwrap();

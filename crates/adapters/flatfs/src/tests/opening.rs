@@ -71,7 +71,7 @@ fn the_lock_of_the_file_and_that_of_the_directory_each_keep_the_store_closed() {
 #[test]
 fn an_open_store_is_no_place_for_a_backup() {
     let (directory, _store) = new_store();
-    assert!(blockraft_platform::DataPath::containing(&directory.path().join("SHARDING")).unwrap().is_some());
+    assert!(blockraft_platform::DataPathGuard::containing(&directory.path().join("SHARDING")).unwrap().is_some());
 }
 
 #[test]

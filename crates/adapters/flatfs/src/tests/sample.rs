@@ -4,15 +4,15 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::{fmt, fs};
 
-use blockraft_blocks::kubo_layout::sharding::{BlockPaths, DEFAULT_SHARDING, Sharding};
+use blockraft_blocks::kubo_layout::sharding::{BlockPaths, DEFAULT_SHARDING, ShardingScheme};
 use blockraft_raft_blocks::{CidStore, HashCode, Multihash, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
 use futures::executor::block_on;
 use tempfile::TempDir;
 
-use crate::access::Access;
-use crate::directory::Directory;
+use crate::access::AccessMode;
+use crate::directory::FlatfsDirectory;
 use crate::file_system::FileSystem;
 use crate::store::Flatfs;
 
@@ -23,14 +23,14 @@ pub(super) fn new_store() -> (TempDir, Flatfs) {
 }
 
 /// Opens a store as if it were on FUSE.
-pub(super) fn open_without_syncfs(path: impl AsRef<Path>, access: Access) -> Flatfs {
-    let mut directory = Directory::open(path.as_ref(), access).unwrap();
+pub(super) fn open_without_syncfs(path: impl AsRef<Path>, access: AccessMode) -> Flatfs {
+    let mut directory = FlatfsDirectory::open(path.as_ref(), access).unwrap();
     directory.file_system = FileSystem::Other;
     Flatfs::new(directory).with_reserve(0)
 }
 
 pub(super) fn block_paths(cid: &Cid) -> BlockPaths {
-    Sharding::parse(DEFAULT_SHARDING).unwrap().block_paths(cid)
+    ShardingScheme::parse(DEFAULT_SHARDING).unwrap().block_paths(cid)
 }
 
 /// The empty UnixFS directory, which every new Kubo repository has at [`FILE`].

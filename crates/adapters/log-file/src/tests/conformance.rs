@@ -14,9 +14,9 @@ impl suite::Directory for Rig {
         Box::new(self.disk.open_log(self.segment_bytes).unwrap())
     }
 
-    fn cut_power(&self) -> suite::PowerCut {
+    fn cut_power(&self) -> suite::PowerCutOutcome {
         self.disk.cut_power();
-        suite::PowerCut::Done
+        suite::PowerCutOutcome::Done
     }
 }
 

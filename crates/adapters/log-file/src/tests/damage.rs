@@ -2,9 +2,9 @@
 
 use std::io::IoSlice;
 
-use blockraft_log::directory::Volume;
+use blockraft_log::directory::LogFileSystem;
 use blockraft_log::{CompactError, LogStore, ReadError};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Term};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, HardState, LogIndex, Term};
 
 use super::disk::{Disk, Files};
 use super::history::{BIRTH, BUSY, append, batch, content};
@@ -100,7 +100,8 @@ fn a_frame_in_the_body_of_a_torn_entry_is_not_taken_for_a_later_frame() {
         Frame::encode(ChecksumSalt(1), 3, 1, &[]).parts().iter().flat_map(|part| part.to_vec()).collect();
     let mut forged = batch(BUSY, BIRTH, Term(1), 0);
     let position = forged.entries[0].head.position;
-    let head = EntryHead::chained(BIRTH.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+    let head =
+        EntryMetadata::chained(BIRTH.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     forged.entries = vec![Entry { head, body: body.into() }];
     log.persist(vec![forged]).unwrap();
     let mut torn = disk.files()[&name].clone();

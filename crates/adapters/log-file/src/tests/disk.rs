@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::sync::Arc;
 
-use blockraft_log::directory::{Volume, VolumeFile};
+use blockraft_log::directory::{LogFileHandle, LogFileSystem};
 use parking_lot::{Mutex, MutexGuard};
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -156,12 +156,12 @@ impl Disk {
     }
 }
 
-impl Volume for Disk {
+impl LogFileSystem for Disk {
     fn names(&self) -> io::Result<Vec<String>> {
         Ok(self.state().names.keys().rev().cloned().collect())
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFileHandle>> {
         let inode = *self.state().names.get(name).ok_or(io::ErrorKind::NotFound)?;
         Ok(Box::new(File { disk: self.clone(), inode, is_segment: name.ends_with(".segment") }))
     }
@@ -220,7 +220,7 @@ struct File {
     is_segment: bool,
 }
 
-impl VolumeFile for File {
+impl LogFileHandle for File {
     fn length(&self) -> io::Result<u64> {
         Ok(self.disk.state().inodes[self.inode].cached.len() as u64)
     }

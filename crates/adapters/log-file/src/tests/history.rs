@@ -1,9 +1,9 @@
 //! Seeded histories with every kind of write. The golden directory holds one, so they must never change.
 
-use blockraft_log::{Anchor, Batch, Cause, LogState, LogStore, MemoryDisk};
+use blockraft_log::{Anchor, Cause, LogState, LogStore, LogWriteBatch, MemoryDisk};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership,
-    NodeId, PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, Membership,
+    NodeId, PersistBatchNumber, PersistTicket, Position, Term,
 };
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -38,8 +38,8 @@ pub(super) fn step(log: &mut dyn LogStore, seed: u64, number: usize) -> Result<(
 }
 
 /// Replaces all entries after `last` with one of each kind.
-pub(super) fn batch(group: GroupId, mut last: Anchor, term: Term, bytes: usize) -> Batch {
-    let mut batch = Batch::new(PersistTicket::new(group, PersistNumber(1)));
+pub(super) fn batch(group: GroupId, mut last: Anchor, term: Term, bytes: usize) -> LogWriteBatch {
+    let mut batch = LogWriteBatch::new(PersistTicket::new(group, PersistBatchNumber(1)));
     batch.truncate_from = Some(last.position.index.next());
     let mut members = Membership::of_voters([(NodeId(2), Incarnation::from_bytes([2; 16]))]);
     members.addresses.insert(NodeId(2), "b:7000".into());
@@ -47,7 +47,7 @@ pub(super) fn batch(group: GroupId, mut last: Anchor, term: Term, bytes: usize) 
     for (kind, bytes) in kinds {
         let position = Position { term, index: last.position.index.next() };
         let body = vec![position.index.0 as u8 | 1; bytes];
-        let head = EntryHead::chained(last.chain, position, kind, bytes as u32, BodyDigest::of(&body));
+        let head = EntryMetadata::chained(last.chain, position, kind, bytes as u32, BodyDigest::of(&body));
         last = Anchor { position, chain: head.chain };
         batch.entries.push(Entry { head, body: body.into() });
     }

@@ -6,7 +6,7 @@ use blockraft_types::{HardState, LogIndex, Term};
 
 use super::disk::Disk;
 use super::history::{BIRTH, BUSY, append, batch, content};
-use crate::frame::{ChecksumSalt, EntrySize, Frame, GroupChange, HEADER_BYTES, decode_entry};
+use crate::frame::{ChecksumSalt, EntrySize, Frame, GroupLogUpdate, HEADER_BYTES, decode_entry};
 use crate::segment::SegmentName;
 
 #[test]
@@ -16,7 +16,7 @@ fn mutated_tables_give_a_consistent_log_or_none() {
     let entries = batch(BUSY, BIRTH, Term(1), 9).entries;
     let mut state = LogState::empty(HardState::default(), BIRTH);
     entries.iter().for_each(|entry| state.append(entry).unwrap());
-    let frame = Frame::encode(SALT, 1, 1, &[GroupChange { group: BUSY, state, entries: entries.iter().collect() }]);
+    let frame = Frame::encode(SALT, 1, 1, &[GroupLogUpdate { group: BUSY, state, entries: entries.iter().collect() }]);
     let stored: Vec<u8> = frame.parts()[1..].iter().flat_map(|part| part.to_vec()).collect();
     check_parser(&[postcard::to_vec(&frame.table).unwrap()], |table| {
         let table = sealed(table);

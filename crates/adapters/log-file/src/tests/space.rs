@@ -4,7 +4,7 @@ use std::io::IoSlice;
 use std::sync::Arc;
 
 use blockraft_log::LogStore;
-use blockraft_log::directory::Volume;
+use blockraft_log::directory::LogFileSystem;
 use blockraft_types::{LogIndex, Term};
 
 use super::disk::{Call, Disk};

@@ -1,4 +1,4 @@
-use blockraft_log::suite::{self, Directory, PowerCut};
+use blockraft_log::suite::{self, Directory, PowerCutOutcome};
 use blockraft_log::{CompactError, LogStore, PersistError, ReadError};
 use blockraft_test_inputs::sized;
 use blockraft_types::LogIndex;
@@ -14,9 +14,9 @@ impl Directory for Disk {
         Box::new(self.log().unwrap())
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutOutcome {
         self.tear(|_| false);
-        PowerCut::Done
+        PowerCutOutcome::Done
     }
 }
 
@@ -35,7 +35,7 @@ impl Directory for CuttingDisk {
         Box::new(log)
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutOutcome {
         self.0.cut_power()
     }
 }

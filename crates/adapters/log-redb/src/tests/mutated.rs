@@ -2,7 +2,7 @@
 
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, Membership,
     NodeId, Position, Term,
 };
 
@@ -13,11 +13,11 @@ fn mutated_entries_round_trip() {
     let membership = Membership::of_voters([(NodeId(1), Incarnation::from_bytes([1; 16]))]);
     let samples = [(EntryKind::Command, &b"body"[..]), (EntryKind::Membership(Box::new(membership)), b"")];
     let samples = samples.map(|(kind, body)| {
-        let head = EntryHead::chained(CHAIN, POSITION, kind, body.len() as u32, BodyDigest::of(body));
+        let head = EntryMetadata::chained(CHAIN, POSITION, kind, body.len() as u32, BodyDigest::of(body));
         [postcard::to_vec(&head).unwrap(), body.to_vec()].concat()
     });
     check_parser(&samples, |bytes| {
-        let body = postcard::take_from_bytes::<EntryHead>(bytes).map_or(&[][..], |(_, body)| body);
+        let body = postcard::take_from_bytes::<EntryMetadata>(bytes).map_or(&[][..], |(_, body)| body);
         let head = &bytes[..bytes.len() - body.len()];
         let row = [head, BodyDigest::of(head).as_bytes(), body].concat();
         let Some(entry) = decode(&row) else { return false };

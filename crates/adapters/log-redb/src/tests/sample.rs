@@ -5,10 +5,10 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
-use blockraft_log::{Anchor, Batch, Cause, LogState, LogStore, MemoryDisk};
+use blockraft_log::{Anchor, Cause, LogState, LogStore, LogWriteBatch, MemoryDisk};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership,
-    NodeId, PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, Membership,
+    NodeId, PersistBatchNumber, PersistTicket, Position, Term,
 };
 use tempfile::TempDir;
 
@@ -34,8 +34,8 @@ pub(super) fn step(log: &mut dyn LogStore, step: u64) -> Result<(), Cause> {
 }
 
 /// Replaces all entries after `last` by three new ones.
-pub(super) fn batch(mut last: Anchor, term: u64, bytes: usize) -> Batch {
-    let mut batch = Batch::new(PersistTicket::new(GROUP, PersistNumber(term)));
+pub(super) fn batch(mut last: Anchor, term: u64, bytes: usize) -> LogWriteBatch {
+    let mut batch = LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(term)));
     batch.hard_state = Some(HardState { term: Term(term), voted_for: Some(NodeId(2)) });
     batch.truncate_from = Some(last.position.index.next());
     let mut members = Membership::of_voters([(NodeId(2), Incarnation::from_bytes([2; 16]))]);
@@ -45,7 +45,7 @@ pub(super) fn batch(mut last: Anchor, term: u64, bytes: usize) -> Batch {
     {
         let position = Position { term: Term(term), index: last.position.index.next() };
         let body = vec![term as u8; bytes];
-        let head = EntryHead::chained(last.chain, position, kind, bytes as u32, BodyDigest::of(&body));
+        let head = EntryMetadata::chained(last.chain, position, kind, bytes as u32, BodyDigest::of(&body));
         last = Anchor { position, chain: head.chain };
         batch.entries.push(Entry { head, body: body.into() });
     }
@@ -80,8 +80,8 @@ pub(super) fn expected_large(steps: u64) -> Option<(LogState, Vec<Entry>)> {
 }
 
 /// Replaces all entries after `last` by commands of the given lengths, whose pieces differ from each other.
-pub(super) fn commands(mut last: Anchor, term: u64, lengths: &[usize]) -> Batch {
-    let mut batch = Batch::new(PersistTicket::new(GROUP, PersistNumber(term)));
+pub(super) fn commands(mut last: Anchor, term: u64, lengths: &[usize]) -> LogWriteBatch {
+    let mut batch = LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(term)));
     batch.hard_state = Some(HardState { term: Term(term), voted_for: Some(NodeId(2)) });
     batch.truncate_from = Some(last.position.index.next());
     for bytes in lengths {
@@ -89,7 +89,8 @@ pub(super) fn commands(mut last: Anchor, term: u64, lengths: &[usize]) -> Batch 
         let pattern: Vec<u8> = (0..251).map(|byte| byte ^ position.index.0 as u8).collect();
         let mut body = pattern.repeat(bytes / 251 + 1);
         body.truncate(*bytes);
-        let head = EntryHead::chained(last.chain, position, EntryKind::Command, *bytes as u32, BodyDigest::of(&body));
+        let head =
+            EntryMetadata::chained(last.chain, position, EntryKind::Command, *bytes as u32, BodyDigest::of(&body));
         last = Anchor { position, chain: head.chain };
         batch.entries.push(Entry { head, body: body.into() });
     }

@@ -9,10 +9,11 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use blockraft_log::{Batch, LogState, LogStore};
+use blockraft_log::{LogState, LogStore, LogWriteBatch};
 use blockraft_test_inputs::rounds;
 use blockraft_types::{
-    BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, NodeId, PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, Entry, EntryKind, EntryMetadata, HardState, LogIndex, NodeId, PersistBatchNumber, PersistTicket,
+    Position, Term,
 };
 
 use super::test_writer::{self, GROUP, SMALL};
@@ -78,7 +79,7 @@ impl Acknowledged {
     }
 }
 
-fn chain_text(head: &EntryHead) -> String {
+fn chain_text(head: &EntryMetadata) -> String {
     format!("{:02x?}", head.chain.as_bytes()).replace(' ', "")
 }
 
@@ -197,8 +198,8 @@ fn write_until_killed(dir: &Path, seed: u64, honesty: Honesty) {
 }
 
 /// A batch that fits after `state`, and the lines to report once the batch is durable.
-fn next_batch(state: &LogState, draw: &dyn Fn(u64) -> u64) -> (Batch, String) {
-    let mut batch = Batch::new(PersistTicket::new(GROUP, PersistNumber(1)));
+fn next_batch(state: &LogState, draw: &dyn Fn(u64) -> u64) -> (LogWriteBatch, String) {
+    let mut batch = LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(1)));
     let mut words = String::new();
     let anchor = state.anchor;
     let mut last = state.last;
@@ -221,7 +222,7 @@ fn next_batch(state: &LogState, draw: &dyn Fn(u64) -> u64) -> (Batch, String) {
         let position = Position { term: Term(term), index: last.position.index.next() };
         let body = vec![nth as u8; (draw(9) % 12_000) as usize];
         let head =
-            EntryHead::chained(last.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+            EntryMetadata::chained(last.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
         words += &format!("entry {} {}\n", position.index.0, chain_text(&head));
         last = blockraft_log::Anchor { position, chain: head.chain };
         batch.entries.push(Entry { head, body: body.into() });

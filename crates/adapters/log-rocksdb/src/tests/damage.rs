@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use blockraft_log::{LogReader, LogStore, ReadError};
-use blockraft_types::{GroupId, HardState, LogIndex, LostTail, NodeId, Position, Term};
+use blockraft_types::{GroupId, HardState, LogIndex, LostLogTail, NodeId, Position, Term};
 
 use super::test_writer::{self, BIRTH, GROUP, SMALL, TestWriter};
 use crate::audit::audit;
@@ -151,7 +151,7 @@ fn a_database_from_the_past_is_noticed_by_what_it_lacks() {
             let state =
                 test_writer::open_although(dir.path()).expect("only its end is gone").load(GROUP).expect("readable");
             let state = state.expect("made");
-            assert_eq!(state.lost_tail, Some(LostTail { term: Term(4), index: LogIndex(4) }));
+            assert_eq!(state.lost_tail, Some(LostLogTail { term: Term(4), index: LogIndex(4) }));
             assert_eq!((state.hard_state, state.last.position.index), (test_writer.hard_state, LogIndex(left)));
         }
     }
@@ -173,7 +173,7 @@ fn a_log_from_before_a_truncation_is_cut_short_although_it_is_longer() {
     test_writer::roll_back(dir.path(), before.path());
     let state = test_writer::open_although(dir.path()).expect("it is whole as of then").load(GROUP).expect("readable");
     let state = state.expect("made");
-    assert_eq!(state.lost_tail, Some(LostTail { term: Term(2), index: LogIndex(6) }));
+    assert_eq!(state.lost_tail, Some(LostLogTail { term: Term(2), index: LogIndex(6) }));
     assert_eq!(state.last.position, Position { term: Term(1), index: LogIndex(9) });
 }
 

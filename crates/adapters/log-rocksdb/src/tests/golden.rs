@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 
 use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, LostTail,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, LostLogTail,
     Membership, NodeId, Position, Term,
 };
 
 use super::test_writer::{self, GROUP, TestWriter};
-use crate::directory::{FormatRecord, read_format};
+use crate::directory::{FormatVersionRecord, read_format};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
 use crate::store::RocksLog;
-use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord};
+use crate::watermark::{self, GroupCreationStage, Watermark, WatermarkContents, WatermarkRecord};
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(name)
@@ -41,7 +41,7 @@ fn agreed(name: &str, written: &[u8]) -> Vec<u8> {
 fn entry(kind: EntryKind, body: &'static [u8]) -> Entry {
     let position = Position { term: Term(0x0102_0304_0506_0708), index: LogIndex(0x1112_1314_1516_1718) };
     let chain = ChainDigest::from_bytes([9; 16]);
-    let head = EntryHead::chained(chain, position, kind, body.len() as u32, BodyDigest::of(body));
+    let head = EntryMetadata::chained(chain, position, kind, body.len() as u32, BodyDigest::of(body));
     Entry { head, body: body.into() }
 }
 
@@ -111,7 +111,7 @@ fn values_are_read_whole_or_not_at_all() {
 fn a_watermark_of_version_1_reads_and_writes_as_ever() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mark = WatermarkRecord {
-        stage: CreationStage::Live,
+        stage: GroupCreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(99) },
         lost_tail: None,
@@ -128,10 +128,10 @@ fn a_watermark_of_version_1_reads_and_writes_as_ever() {
 fn a_watermark_of_version_2_reads_and_writes_as_ever() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mark = WatermarkRecord {
-        stage: CreationStage::Live,
+        stage: GroupCreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(80) },
-        lost_tail: Some(LostTail { term: Term(5), index: LogIndex(99) }),
+        lost_tail: Some(LostLogTail { term: Term(5), index: LogIndex(99) }),
     };
     let mut watermark = Watermark::create(dir.path(), GROUP).expect("created");
     watermark.put_synced(GROUP, mark).expect("written");
@@ -168,7 +168,7 @@ fn a_directory_written_by_version_1_opens() {
     drop(log);
     let record = |dir: &Path| fs::read(dir.join("FORMAT")).expect("readable");
     assert_eq!(record(copy.path()), record(today.path()), "the version record is no longer what this program writes");
-    assert_eq!(read_format(copy.path()).expect("readable"), FormatRecord::Ours);
+    assert_eq!(read_format(copy.path()).expect("readable"), FormatVersionRecord::Ours);
     let log = RocksLog::open(copy.path()).expect("a log of version 1");
     assert!(test_writer.is_kept_by(&log), "{:?}", log.load(GROUP));
 }

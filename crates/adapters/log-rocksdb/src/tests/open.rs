@@ -179,7 +179,10 @@ fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
     RocksLog::opener()(dir.path()).unwrap().persist(vec![test_writer.entries(2, 1, 10)]).unwrap();
     test_writer::roll_back(dir.path(), older.path());
     let refusal = RocksLog::opener()(dir.path()).unwrap_err();
-    assert!(refusal.is::<blockraft_log::Damage>() && refusal.to_string().contains("is left of it"), "{refusal}");
+    assert!(
+        refusal.is::<blockraft_log::DataDamageError>() && refusal.to_string().contains("is left of it"),
+        "{refusal}"
+    );
 
     fs::remove_file(dir.path().join("FORMAT")).unwrap();
     let before = test_writer::files(dir.path());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use blockraft_log::{Anchor, LogStore};
-use blockraft_types::{LogIndex, LostTail, Position, Term};
+use blockraft_types::{LogIndex, LostLogTail, Position, Term};
 
 use super::test_writer::{self, GROUP, SMALL, TestWriter};
 use crate::config::OPEN_FILES_MAX;
@@ -41,7 +41,7 @@ fn a_log_whose_watermark_is_gone_is_saved_whole_and_vouches_for_nothing() {
     let state = test_writer::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
     let last = test_writer.last();
     assert_eq!(state.last, last);
-    assert_eq!(state.lost_tail, Some(LostTail { term: test_writer.hard_state.term, index: last.position.index }));
+    assert_eq!(state.lost_tail, Some(LostLogTail { term: test_writer.hard_state.term, index: last.position.index }));
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn salvaged_after_flip(offset: impl Fn(&[u8]) -> usize, applied: usize) -> (u64,
     RocksLog::salvage_around(dir.path(), to.path(), &applied).expect("the state machine gives a beginning");
     let state = test_writer::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
     assert_eq!(state.hard_state, test_writer.hard_state);
-    assert_eq!(state.lost_tail, Some(LostTail { term: test_writer.hard_state.term, index: LogIndex(60) }));
+    assert_eq!(state.lost_tail, Some(LostLogTail { term: test_writer.hard_state.term, index: LogIndex(60) }));
     (state.anchor.position.index.0, state.last.position.index.0)
 }
 

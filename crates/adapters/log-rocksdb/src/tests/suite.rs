@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use blockraft_log::LogStore;
-use blockraft_log::suite::{self, Directory, TailLoss};
+use blockraft_log::suite::{self, Directory, TailLossSupport};
 
 use super::test_writer;
 use crate::store::RocksLog;
@@ -22,10 +22,10 @@ impl Directory for TestDirectory {
         self.remembered.replace(Some(test_writer::copy(self.log.path())));
     }
 
-    fn lose_tail(&self) -> TailLoss {
+    fn lose_tail(&self) -> TailLossSupport {
         let remembered = self.remembered.take().expect("the suite remembers first");
         test_writer::roll_back(self.log.path(), remembered.path());
-        TailLoss::Done
+        TailLossSupport::Done
     }
 }
 

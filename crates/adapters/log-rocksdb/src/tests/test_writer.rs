@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use blockraft_log::{Anchor, Batch, LogStore};
+use blockraft_log::{Anchor, LogStore, LogWriteBatch};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, NodeId,
-    PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, LogIndex, LostLogTail, NodeId,
+    PersistBatchNumber, PersistTicket, Position, Term,
 };
 
 use crate::config::RocksLogConfig;
@@ -34,14 +34,14 @@ impl TestWriter {
     }
 
     /// A batch with `count` more entries of `term`, with bodies of `bytes` bytes.
-    pub(super) fn entries(&mut self, term: u64, count: u64, bytes: usize) -> Batch {
+    pub(super) fn entries(&mut self, term: u64, count: u64, bytes: usize) -> LogWriteBatch {
         let mut batch = batch();
         for _ in 0..count {
             let last = self.last();
             let position = Position { term: Term(term), index: last.position.index.next() };
             let body = vec![position.index.0 as u8; bytes];
             let digest = BodyDigest::of(&body);
-            let head = EntryHead::chained(last.chain, position, EntryKind::Command, bytes as u32, digest);
+            let head = EntryMetadata::chained(last.chain, position, EntryKind::Command, bytes as u32, digest);
             let entry = Entry { head, body: body.into() };
             batch.entries.push(entry.clone());
             self.entries.push(entry);
@@ -49,14 +49,14 @@ impl TestWriter {
         batch
     }
 
-    pub(super) fn vote(&mut self, term: u64, node: u64) -> Batch {
+    pub(super) fn vote(&mut self, term: u64, node: u64) -> LogWriteBatch {
         self.hard_state = HardState { term: Term(term), voted_for: Some(NodeId(node)) };
-        Batch { hard_state: Some(self.hard_state), ..batch() }
+        LogWriteBatch { hard_state: Some(self.hard_state), ..batch() }
     }
 
-    pub(super) fn truncation(&mut self, from: u64) -> Batch {
+    pub(super) fn truncation(&mut self, from: u64) -> LogWriteBatch {
         self.entries.retain(|entry| entry.head.position.index < LogIndex(from));
-        Batch { truncate_from: Some(LogIndex(from)), ..batch() }
+        LogWriteBatch { truncate_from: Some(LogIndex(from)), ..batch() }
     }
 
     /// Whether `log` holds all entries and the last vote of the scribe.
@@ -70,13 +70,13 @@ impl TestWriter {
     pub(super) fn is_cut_short_in(&self, log: &RocksLog) -> bool {
         let state = log.load(GROUP).expect("readable").expect("made");
         let read = log.reader().entries(GROUP, LogIndex(1), LogIndex(u64::MAX - 1), u64::MAX).expect("whole");
-        let lost = LostTail { term: self.hard_state.term, index: self.last().position.index };
+        let lost = LostLogTail { term: self.hard_state.term, index: self.last().position.index };
         state.hard_state == self.hard_state && self.entries.starts_with(&read) && state.lost_tail == Some(lost)
     }
 }
 
-pub(super) fn batch() -> Batch {
-    Batch::new(PersistTicket::new(GROUP, PersistNumber(1)))
+pub(super) fn batch() -> LogWriteBatch {
+    LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(1)))
 }
 
 /// Opens a log even if its end is lost.

@@ -2,17 +2,17 @@
 
 use std::fs;
 
-use blockraft_types::{HardState, LogIndex, LostTail, NodeId, Position, Term};
+use blockraft_types::{HardState, LogIndex, LostLogTail, NodeId, Position, Term};
 
 use super::test_writer::GROUP;
-use crate::watermark::{self, CreationStage, Watermark, WatermarkContents, WatermarkRecord, WriteDurability};
+use crate::watermark::{self, GroupCreationStage, Watermark, WatermarkContents, WatermarkRecord, WriteDurability};
 
 const SLOTS: [usize; 2] = [0, 4_096];
 
 fn mark(term: u64, index: u64) -> WatermarkRecord {
     let hard_state = HardState { term: Term(term), voted_for: Some(NodeId(1)) };
     WatermarkRecord {
-        stage: CreationStage::Live,
+        stage: GroupCreationStage::Live,
         hard_state,
         position: Position { term: Term(term), index: LogIndex(index) },
         lost_tail: None,
@@ -99,7 +99,7 @@ fn opening_levels_two_slots_that_differ() {
 
 #[test]
 fn a_mark_of_a_loss_is_as_whole_as_any_or_counts_for_nothing() {
-    let lost_tail = Some(LostTail { term: Term(3), index: LogIndex(8) });
+    let lost_tail = Some(LostLogTail { term: Term(3), index: LogIndex(8) });
     let lossy = WatermarkRecord { lost_tail, ..mark(3, 5) };
     for byte in 0..82 {
         let dir = tempfile::tempdir().expect("a temporary directory");

@@ -3,7 +3,7 @@
 use blockraft_objects::ErrorKind;
 use object_store::client::{HttpErrorKind, HttpRequest, HttpRequestBody, HttpService};
 
-use crate::connection::{Connection, ProxyMode};
+use crate::connection::{ProxyMode, S3HttpClients};
 use crate::failure::ServerInfo;
 use crate::tests::mock::{Mock, open};
 
@@ -82,7 +82,7 @@ async fn a_connection_reaches_only_its_own_server() {
     let own = Mock::new().await;
     let other = Mock::new().await;
     let connection =
-        Connection::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
+        S3HttpClients::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
     let call = |mock: &Mock| {
         let mut request = HttpRequest::new(HttpRequestBody::empty());
         *request.uri_mut() = mock.url().parse().unwrap();

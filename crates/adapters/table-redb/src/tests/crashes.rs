@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use blockraft_table::suite::{self, Directory, PowerCut};
+use blockraft_table::suite::{self, Directory, PowerCutSupport};
 use blockraft_table::table::{FlushError, WriteError};
 use blockraft_table::{Table, View, WriteBatch};
 use blockraft_test_inputs::sized;
@@ -28,10 +28,10 @@ impl Directory for Rig {
         Box::new(Crashing(disk.table().unwrap(), self.0.clone()))
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutSupport {
         let mut disk = self.0.lock();
         *disk = disk.torn(|sector| sector % 3 == 0);
-        PowerCut::Done
+        PowerCutSupport::Done
     }
 }
 

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::panic::catch_unwind;
 use std::thread::{self, ThreadId};
 
-use blockraft_table::memory::Fault;
-use blockraft_table::suite::{self, Directory, PowerCut};
+use blockraft_table::memory::FailingTableOperation;
+use blockraft_table::suite::{self, Directory, PowerCutSupport};
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, MemoryTable};
 use rand_xoshiro::SplitMix64;
@@ -23,9 +23,9 @@ impl Directory for TestDirectory {
         Box::new(buffer(self.0.clone(), self.1))
     }
 
-    fn cut_power(&self) -> PowerCut {
+    fn cut_power(&self) -> PowerCutSupport {
         self.0.cut_power(self.0.unflushed() / 2);
-        PowerCut::Done
+        PowerCutSupport::Done
     }
 }
 
@@ -172,7 +172,7 @@ fn writes_and_reads_go_on_while_the_table_is_slow_to_take_a_full_buffer() {
 fn the_failure_of_a_buffer_is_reported_and_final() {
     let table = MemoryTable::new();
     let buffered = buffer(table.clone(), 1_000);
-    table.inject(Fault::Write);
+    table.inject(FailingTableOperation::Write);
     let next = fill(&buffered, 0);
     buffered.write(set(next, 1)).unwrap();
     assert!(buffered.flush().is_err());

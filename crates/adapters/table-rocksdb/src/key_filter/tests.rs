@@ -13,11 +13,11 @@ use tempfile::TempDir;
 
 use super::{KeyFilter, RETRY_KEYS_PER_BYTE, SCANNED_PER_KEY, ScanOutcome};
 use crate::table::SKIPPED_KEYS_MAX;
-use crate::{BufferedTable, IfMissing, Options, RocksTable};
+use crate::{BufferedTable, MissingDatabasePolicy, Options, RocksTable};
 
 fn table_of(numbers: Range<u64>) -> (TempDir, RocksTable) {
     let dir = tempfile::tempdir().unwrap();
-    let table = RocksTable::open(dir.path(), &Options::default(), IfMissing::Made).unwrap().behind(1);
+    let table = RocksTable::open(dir.path(), &Options::default(), MissingDatabasePolicy::Made).unwrap().behind(1);
     set(&table, numbers);
     (dir, table)
 }

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 use crate::limits::{CLIENT_WINDOW_BYTES, STREAMS_MAX};
 
 #[derive(Debug)]
-pub(crate) struct BodyQueue {
+pub(crate) struct RequestBodyQueue {
     writing: Mutex<()>,
     /// A permit for each byte of the bodies that overtake.
     overtaking: Semaphore,
@@ -18,34 +18,34 @@ pub(crate) struct BodyQueue {
 
 /// The permission to write a body. Keep it until the response arrives.
 #[derive(Debug, Default)]
-pub(crate) struct BodyPermit<'a> {
+pub(crate) struct BodyWritePermit<'a> {
     writing: Option<MutexGuard<'a, ()>>,
     _overtaking: Option<SemaphorePermit<'a>>,
 }
 
-impl Default for BodyQueue {
+impl Default for RequestBodyQueue {
     fn default() -> Self {
         Self { writing: Mutex::default(), overtaking: Semaphore::new(OVERTAKING_BYTES_MAX as usize) }
     }
 }
 
-impl BodyQueue {
+impl RequestBodyQueue {
     /// Waits until a body of `bytes` may be written.
-    pub(crate) async fn enter(&self, bytes: usize) -> BodyPermit<'_> {
+    pub(crate) async fn enter(&self, bytes: usize) -> BodyWritePermit<'_> {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         if bytes <= UNCOUNTED_BYTES_MAX {
-            return BodyPermit::default();
+            return BodyWritePermit::default();
         }
         if bytes <= OVERTAKING_BYTES_MAX / 2
             && let Ok(permit) = self.overtaking.try_acquire_many(bytes)
         {
-            return BodyPermit { writing: None, _overtaking: Some(permit) };
+            return BodyWritePermit { writing: None, _overtaking: Some(permit) };
         }
-        BodyPermit { writing: Some(self.writing.lock().await), _overtaking: None }
+        BodyWritePermit { writing: Some(self.writing.lock().await), _overtaking: None }
     }
 }
 
-impl BodyPermit<'_> {
+impl BodyWritePermit<'_> {
     /// Lets the next body follow.
     pub(crate) fn written(&mut self) {
         self.writing = None;
@@ -63,9 +63,9 @@ mod tests {
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
 
-    use super::{BodyPermit, BodyQueue};
+    use super::{BodyWritePermit, RequestBodyQueue};
 
-    fn enter_now(queue: &BodyQueue, bytes: usize) -> Option<BodyPermit<'_>> {
+    fn enter_now(queue: &RequestBodyQueue, bytes: usize) -> Option<BodyWritePermit<'_>> {
         match pin!(queue.enter(bytes)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(permit) => Some(permit),
             Poll::Pending => None,
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn short_bodies_overtake_a_long_one_within_their_part_of_the_credit() {
-        let queue = BodyQueue::default();
+        let queue = RequestBodyQueue::default();
         let mut long = enter_now(&queue, 4 << 20).unwrap();
         assert!(enter_now(&queue, 1 << 20).is_none());
         let _short = [(); 4].map(|()| enter_now(&queue, 256 << 10).unwrap());

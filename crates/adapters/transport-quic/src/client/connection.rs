@@ -12,14 +12,14 @@ use thiserror::Error;
 use tokio::time::timeout;
 
 use crate::address_race::{look_up, race};
-use crate::client::body_queue::BodyQueue;
+use crate::client::body_queue::RequestBodyQueue;
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
-use crate::frame::{Preamble, StreamError, read_bytes, read_end};
+use crate::frame::{FramePreamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
 use crate::peer::handshake;
-use crate::pki::authority::Validity;
+use crate::pki::authority::CertificateValidity;
 use crate::pki::credentials::{Credentials, CredentialsError};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 use crate::tls;
@@ -31,7 +31,7 @@ pub struct ClientConnection {
     endpoint: quinn::Endpoint,
     connection: quinn::Connection,
     node: NodeId,
-    bodies: BodyQueue,
+    bodies: RequestBodyQueue,
 }
 
 /// Why there is no connection.
@@ -65,7 +65,7 @@ pub enum ConnectError {
         /// The address.
         address: PeerAddress,
         /// The reason.
-        refusal: Refusal,
+        refusal: ConnectionCloseReason,
     },
     /// The node didn't respond in time.
     #[error("no answer from {address} in time")]
@@ -135,7 +135,7 @@ pub enum RequestError {
 
 /// How a stream of the client lane ends early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StreamCode {
+pub(crate) enum StreamResetCode {
     Cancelled,
     Busy,
     NoResponse,
@@ -215,8 +215,8 @@ impl ClientConnection {
 
     /// The validity period of the node's certificate.
     #[must_use]
-    pub fn certificate_validity(&self) -> Option<Validity> {
-        Validity::of_certificate(&handshake::certificate(&self.connection)?).ok()
+    pub fn certificate_validity(&self) -> Option<CertificateValidity> {
+        CertificateValidity::of_certificate(&handshake::certificate(&self.connection)?).ok()
     }
 
     /// The fingerprint of the node's key.
@@ -233,8 +233,8 @@ impl ClientConnection {
 
     /// The node's reason for closing the connection, if any.
     #[must_use]
-    pub fn refusal(&self) -> Option<Refusal> {
-        self.connection.close_reason().as_ref().and_then(Refusal::of)
+    pub fn refusal(&self) -> Option<ConnectionCloseReason> {
+        self.connection.close_reason().as_ref().and_then(ConnectionCloseReason::of)
     }
 
     /// Sends a request and waits for the response.
@@ -281,7 +281,7 @@ impl ClientConnection {
     /// Requests in flight fail. The close is sent only once: if that packet is lost, the node counts the connection
     /// until its idle timeout.
     pub async fn close(&self) {
-        Refusal::Closing.close(&self.connection);
+        ConnectionCloseReason::Closing.close(&self.connection);
         // QUIC keeps a closed connection for several round trips, to respond to late packets. A client doesn't need to
         // wait for that.
         let _left = timeout(FAREWELL_TIME_MAX, self.endpoint.wait_idle()).await;
@@ -311,8 +311,10 @@ impl ClientConnection {
         address: &PeerAddress,
     ) -> Result<Self, ConnectError> {
         match handshake::subject(&connection) {
-            Ok(Subject::Node { node, .. }) => Ok(Self { endpoint, connection, node, bodies: BodyQueue::default() }),
-            Ok(Subject::Client { .. }) => Err(Refusal::WrongRole),
+            Ok(Subject::Node { node, .. }) => {
+                Ok(Self { endpoint, connection, node, bodies: RequestBodyQueue::default() })
+            }
+            Ok(Subject::Client { .. }) => Err(ConnectionCloseReason::WrongRole),
             Err(refusal) => Err(refusal),
         }
         .map_err(|refusal| ConnectError::Refused { address: address.clone(), refusal })
@@ -328,7 +330,7 @@ struct InFlightRequest {
 
 impl InFlightRequest {
     async fn ask(&mut self, header: Bytes, body: Bytes) -> Result<(), WriteError> {
-        self.send.write_all(&Preamble::of(&header, &body).encode()).await?;
+        self.send.write_all(&FramePreamble::of(&header, &body).encode()).await?;
         // The node acts on a complete request, finished or not, so nothing may fail after the last byte.
         for part in [header, body] {
             if !part.is_empty() {
@@ -341,10 +343,10 @@ impl InFlightRequest {
 
     async fn read_response(mut self) -> Result<(Bytes, Bytes), RequestError> {
         let no_response = |error| match error {
-            StreamError::Reset { code } if code == StreamCode::Busy.code().into_inner() => RequestError::Busy,
+            StreamError::Reset { code } if code == StreamResetCode::Busy.code().into_inner() => RequestError::Busy,
             StreamError::Reset { .. } | StreamError::Ended | StreamError::Malformed => RequestError::Unknown,
         };
-        let preamble = Preamble::read(&mut self.receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await;
+        let preamble = FramePreamble::read(&mut self.receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await;
         let preamble = preamble.map_err(no_response)?;
         let header = read_bytes(&mut self.receive, preamble.header_bytes as usize).await.map_err(no_response)?;
         let body = read_bytes(&mut self.receive, preamble.body_bytes as usize).await.map_err(no_response)?;
@@ -357,13 +359,13 @@ impl InFlightRequest {
 impl Drop for InFlightRequest {
     fn drop(&mut self) {
         if !self.responded {
-            let _gone = self.send.reset(StreamCode::Cancelled.code());
-            let _gone = self.receive.stop(StreamCode::Cancelled.code());
+            let _gone = self.send.reset(StreamResetCode::Cancelled.code());
+            let _gone = self.receive.stop(StreamResetCode::Cancelled.code());
         }
     }
 }
 
-impl StreamCode {
+impl StreamResetCode {
     pub(crate) fn code(self) -> VarInt {
         VarInt::from_u32(match self {
             Self::Cancelled => 1,

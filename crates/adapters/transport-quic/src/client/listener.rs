@@ -19,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::client::connection::StreamCode;
+use crate::client::connection::StreamResetCode;
 use crate::client::request_budget::{ReadError, RequestBudget, RequestPermit};
 use crate::endpoint::{ConnectionPurpose, widen};
-use crate::frame::{Preamble, read_end};
+use crate::frame::{FramePreamble, read_end};
 use crate::limits::QuicLimits;
 use crate::peer::handshake;
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::RevokedKeys;
 use crate::subject::{ClientName, Subject};
 
@@ -51,11 +51,11 @@ pub struct ClientRequest {
     /// The request's body; at most 64 MiB.
     pub body: Bytes,
     /// The handle for sending the response.
-    pub responder: Responder,
+    pub responder: ClientResponder,
 }
 
 /// Sends a single response to a client.
-pub struct Responder {
+pub struct ClientResponder {
     stream: SendStream,
     responded: bool,
     response_time_max: Duration,
@@ -101,7 +101,7 @@ impl ClientListener {
     }
 }
 
-impl Responder {
+impl ClientResponder {
     /// Sends the response, and resolves when QUIC has buffered all of it.
     ///
     /// The client's flow control window limits the buffers, so the response is sent as fast as the client reads, within
@@ -119,7 +119,7 @@ impl Responder {
         }
         let counted = self.under_way.token();
         let deadline = Instant::now() + self.response_time_max + Duration::from_secs(body.len() as u64 / PACE_BYTES);
-        for mut part in [Bytes::from(Preamble::of(&header, &body).encode()), header, body] {
+        for mut part in [Bytes::from(FramePreamble::of(&header, &body).encode()), header, body] {
             while !part.is_empty() {
                 let piece = part.split_to(part.len().min(PIECE_BYTES_MAX));
                 let until = deadline.min(Instant::now() + self.response_time_max);
@@ -138,7 +138,7 @@ impl Responder {
     /// The client may ask again, here or elsewhere.
     pub fn refuse(mut self) {
         self.responded = true;
-        let _gone = self.stream.reset(StreamCode::Busy.code());
+        let _gone = self.stream.reset(StreamResetCode::Busy.code());
     }
 
     /// Resolves when the client has given up on the request.
@@ -156,23 +156,23 @@ fn count_until_arrived(counted: TaskTrackerToken, stream: &SendStream) {
     });
 }
 
-impl Drop for Responder {
+impl Drop for ClientResponder {
     fn drop(&mut self) {
         if !self.responded {
-            let _gone = self.stream.reset(StreamCode::NoResponse.code());
+            let _gone = self.stream.reset(StreamResetCode::NoResponse.code());
         }
     }
 }
 
-impl fmt::Debug for Responder {
+impl fmt::Debug for ClientResponder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Responder").finish_non_exhaustive()
+        f.debug_struct("ClientResponder").finish_non_exhaustive()
     }
 }
 
 /// Admission of client connections, and the memory budget for their requests.
 #[derive(Debug)]
-pub(crate) struct ClientAdmission {
+pub(crate) struct ClientAdmissionControl {
     cluster: ClusterId,
     limits: QuicLimits,
     revoked_keys: RevokedKeys,
@@ -184,7 +184,7 @@ pub(crate) struct ClientAdmission {
     pub(crate) under_way: TaskTracker,
 }
 
-impl ClientAdmission {
+impl ClientAdmissionControl {
     pub(crate) fn new(cluster: ClusterId, limits: &QuicLimits, revoked_keys: RevokedKeys) -> (Self, ClientListener) {
         let (requests, receiver) = mpsc::channel(REQUESTS_QUEUED_MAX);
         let closed = CancellationToken::new();
@@ -202,14 +202,14 @@ impl ClientAdmission {
     }
 
     /// Serves a client's connection until it ends.
-    pub(crate) async fn serve(&self, connection: &quinn::Connection) -> Result<(), Refusal> {
+    pub(crate) async fn serve(&self, connection: &quinn::Connection) -> Result<(), ConnectionCloseReason> {
         let client = match handshake::subject(connection)? {
             Subject::Client { cluster, name } if cluster == self.cluster => name,
-            Subject::Client { .. } | Subject::Node { .. } => return Err(Refusal::WrongRole),
+            Subject::Client { .. } | Subject::Node { .. } => return Err(ConnectionCloseReason::WrongRole),
         };
         let key = handshake::key(connection)?;
         self.revoked_keys.check(&key)?;
-        let _permit = self.try_admit(connection.remote_address().ip()).ok_or(Refusal::TooMany)?;
+        let _permit = self.try_admit(connection.remote_address().ip()).ok_or(ConnectionCloseReason::TooMany)?;
         widen(connection, ConnectionPurpose::Client);
         tracing::debug!(%client, remote = %connection.remote_address(), "client_connected");
         let mut serving = JoinSet::new();
@@ -284,8 +284,8 @@ async fn serve_request(
         Err(error) => {
             // No request was carried out in any case; after a slow transfer, the client may ask again.
             let code = match error {
-                ReadError::Slow => StreamCode::Busy,
-                ReadError::Broken => StreamCode::Malformed,
+                ReadError::Slow => StreamResetCode::Busy,
+                ReadError::Broken => StreamResetCode::Malformed,
             };
             let _gone = receive.stop(code.code());
             let _gone = send.reset(code.code());
@@ -294,7 +294,7 @@ async fn serve_request(
     };
     read_end(&mut receive);
     let response_time_max = limits.client_response_time_max;
-    let responder = Responder { stream: send, responded: false, response_time_max, under_way, _permit: budget };
+    let responder = ClientResponder { stream: send, responded: false, response_time_max, under_way, _permit: budget };
     if header.is_empty() && body.is_empty() {
         // This is only a liveness check, and the response must not depend on the node's load.
         let _gone = responder.respond(Bytes::new(), Bytes::new()).await;
@@ -314,7 +314,7 @@ async fn read_request(
     time_limit: Duration,
 ) -> Result<(Bytes, Bytes, Option<RequestPermit>), ReadError> {
     let slow = |_elapsed| ReadError::Slow;
-    let preamble = timeout(time_limit, Preamble::read(receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX));
+    let preamble = timeout(time_limit, FramePreamble::read(receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX));
     let preamble = preamble.await.map_err(slow)??;
     if preamble.bytes() == 0 {
         return Ok((Bytes::new(), Bytes::new(), None));

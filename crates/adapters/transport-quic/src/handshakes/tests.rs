@@ -2,7 +2,7 @@ use std::net::SocketAddr;
 
 use blockraft_types::NodeId;
 
-use super::{AddressValidation, HandshakeAdmission, HandshakeLimiter, HandshakePermit};
+use super::{AddressValidation, HandshakeDecision, HandshakeLimiter, HandshakePermit};
 use crate::limits::QuicLimits;
 
 fn at(host: u8, port: u16) -> SocketAddr {
@@ -11,9 +11,9 @@ fn at(host: u8, port: u16) -> SocketAddr {
 
 fn begins(handshakes: &HandshakeLimiter, remote: SocketAddr) -> Option<HandshakePermit> {
     match handshakes.admit(remote, AddressValidation::Proven) {
-        HandshakeAdmission::Begin(permit) => Some(permit),
-        HandshakeAdmission::Prove => panic!("a proven address has to prove itself"),
-        HandshakeAdmission::Refuse => None,
+        HandshakeDecision::Begin(permit) => Some(permit),
+        HandshakeDecision::Prove => panic!("a proven address has to prove itself"),
+        HandshakeDecision::Refuse => None,
     }
 }
 
@@ -43,7 +43,7 @@ fn members_find_a_permit_however_many_unknown_peers_knock() {
     assert_eq!(taken.len(), limits.handshakes_max - limits.handshakes_of_members);
     assert!(begins(&handshakes, at(9, 4002)).is_none(), "another program on the member's host");
     let claimed = handshakes.admit(at(9, 4001), AddressValidation::Claimed);
-    assert!(matches!(claimed, HandshakeAdmission::Prove), "anybody may claim an address: {claimed:?}");
+    assert!(matches!(claimed, HandshakeDecision::Prove), "anybody may claim an address: {claimed:?}");
     let mapped: SocketAddr = "[::ffff:10.0.0.9]:4001".parse().unwrap();
     let halves = [begins(&handshakes, at(9, 4001)), begins(&handshakes, mapped)];
     assert!(halves.iter().all(Option::is_some));
@@ -53,16 +53,16 @@ fn members_find_a_permit_however_many_unknown_peers_knock() {
 fn an_address_has_to_prove_itself_once_many_handshakes_are_under_way() {
     let handshakes = HandshakeLimiter::new(&QuicLimits::default());
     let few = handshakes.admit(at(1, 1), AddressValidation::Claimed);
-    assert!(matches!(few, HandshakeAdmission::Begin(_)), "{few:?}");
+    assert!(matches!(few, HandshakeDecision::Begin(_)), "{few:?}");
     let _taken = (all_from(&handshakes, 1), all_from(&handshakes, 2));
     let many = handshakes.admit(at(3, 1), AddressValidation::Claimed);
-    assert!(matches!(many, HandshakeAdmission::Prove), "{many:?}");
+    assert!(matches!(many, HandshakeDecision::Prove), "{many:?}");
 }
 
 #[test]
 fn whoever_claims_an_address_takes_nothing_from_its_owner() {
     let handshakes = HandshakeLimiter::new(&QuicLimits::default());
     let claimed: Vec<_> = (1..=320).map(|port| handshakes.admit(at(1, port), AddressValidation::Claimed)).collect();
-    assert!(matches!(claimed.last(), Some(HandshakeAdmission::Prove)));
+    assert!(matches!(claimed.last(), Some(HandshakeDecision::Prove)));
     assert!(begins(&handshakes, at(1, 999)).is_some());
 }

@@ -2,17 +2,17 @@ use blockraft_transport::Peer;
 use blockraft_types::{BootNonce, ClusterId, Incarnation, NodeId};
 use proptest::prelude::*;
 
-use crate::hello::{HELLO_BYTES_MAX, Hello, HelloError, Lane};
+use crate::hello::{ConnectionLane, HELLO_BYTES_MAX, Hello, HelloError};
 
 fn hello(node: u64) -> Hello {
     let peer = Peer { node: NodeId(node), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(u64::MAX) };
-    Hello::new(ClusterId::from_bytes([1; 16]), peer, Lane::Bulk, u64::MAX, &(1..=u16::MAX))
+    Hello::new(ClusterId::from_bytes([1; 16]), peer, ConnectionLane::Bulk, u64::MAX, &(1..=u16::MAX))
 }
 
 #[test]
 fn version_one_has_these_bytes_for_ever() {
     let peer = Peer { node: NodeId(7), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(3) };
-    let hello = Hello::new(ClusterId::from_bytes([1; 16]), peer, Lane::Bulk, 4, &(5..=257));
+    let hello = Hello::new(ClusterId::from_bytes([1; 16]), peer, ConnectionLane::Bulk, 4, &(5..=257));
     let golden = [&[1][..], b"brft", &[1; 16], &[7], &[2; 16], &[3], &[1], &[4], &[5], &[0x81, 0x02]].concat();
     assert_eq!(hello.encode(), golden);
     assert_eq!(Hello::decode(&golden), Ok(hello));
@@ -33,7 +33,7 @@ fn the_largest_hello_fits_and_anything_behind_it_is_refused() {
 fn versions_are_shared_when_the_ranges_touch() {
     let speaks = |range| {
         let peer = hello(1).peer();
-        Hello::new(ClusterId::from_bytes([1; 16]), peer, Lane::Control, 1, &range)
+        Hello::new(ClusterId::from_bytes([1; 16]), peer, ConnectionLane::Control, 1, &range)
     };
     assert!(speaks(1..=3).shares_version(&(3..=9)));
     assert!(speaks(9..=9).shares_version(&(3..=9)));

@@ -1,7 +1,7 @@
 //! Transfers, on a unidirectional stream per transfer.
 //!
 //! The sender writes and does not finish the stream. After reading the whole transfer, the receiver stops the stream
-//! with [`RECEIVED`](StopCode::Received). So a single frame confirms the transfer. An acknowledgement of QUIC wouldn't,
+//! with [`RECEIVED`](TransferStopCode::Received). So a single frame confirms the transfer. An acknowledgement of QUIC wouldn't,
 //! since it comes before the receiver has decided to take the bytes.
 
 use std::sync::Arc;
@@ -16,12 +16,12 @@ use parking_lot::Mutex;
 use quinn::{Connection, RecvStream, SendStream, VarInt, WriteError};
 use tokio::time::{sleep, timeout};
 
-use crate::frame::{Preamble, StreamError, read_counted};
+use crate::frame::{FramePreamble, StreamError, read_counted};
 use crate::limits::STREAMS_MAX;
 
 /// The outcome of a transfer, as reported by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StopCode {
+pub(crate) enum TransferStopCode {
     Received,
     NoCapacity,
     Malformed,
@@ -34,7 +34,7 @@ pub(crate) struct BulkLane {
     pub(crate) connection: Connection,
     /// Streams of received transfers. Their resets wait for the next transfer and share its datagrams, which saves a
     /// datagram and its acknowledgement.
-    spent: Arc<Mutex<Vec<ResetOnDrop>>>,
+    spent: Arc<Mutex<Vec<ResetOnDropStream>>>,
 }
 
 impl BulkLane {
@@ -47,7 +47,7 @@ impl BulkLane {
         self.spent.lock().clear();
         let lost = BulkError::Lost { peer };
         let stream = self.connection.open_uni().await.map_err(|_| lost)?;
-        let mut stream = ResetOnDrop { stream };
+        let mut stream = ResetOnDropStream { stream };
         let told = match stream.write(transfer).await {
             Ok(()) => stream.stream.stopped().await.map_err(|_| lost)?.ok_or(lost)?,
             Err(WriteError::Stopped(code)) => code,
@@ -55,16 +55,16 @@ impl BulkLane {
                 return Err(lost);
             }
         };
-        match StopCode::from_code(told) {
-            Some(StopCode::Received) => {
+        match TransferStopCode::from_code(told) {
+            Some(TransferStopCode::Received) => {
                 let mut spent = self.spent.lock();
                 if spent.len() < SPENT_STREAMS_MAX {
                     spent.push(stream);
                 }
                 Ok(())
             }
-            Some(StopCode::NoCapacity) => Err(BulkError::Refused { peer }),
-            Some(StopCode::Malformed | StopCode::TooSlow) | None => Err(lost),
+            Some(TransferStopCode::NoCapacity) => Err(BulkError::Refused { peer }),
+            Some(TransferStopCode::Malformed | TransferStopCode::TooSlow) | None => Err(lost),
         }
     }
 }
@@ -75,7 +75,7 @@ pub(crate) async fn take(mut stream: RecvStream, budget: &BulkBudget, timeout: D
     let code = tokio::select! {
         biased;
         code = receive(&mut stream, budget, timeout, &received) => code,
-        () = until_still(&received, stall_timeout) => StopCode::TooSlow,
+        () = until_still(&received, stall_timeout) => TransferStopCode::TooSlow,
     };
     let _already_gone = stream.stop(code.code());
 }
@@ -88,43 +88,52 @@ async fn until_still(received: &AtomicU64, stall_timeout: Duration) {
     }
 }
 
-async fn receive(stream: &mut RecvStream, budget: &BulkBudget, time_limit: Duration, received: &AtomicU64) -> StopCode {
-    let preamble = match Preamble::read(stream, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await {
+async fn receive(
+    stream: &mut RecvStream,
+    budget: &BulkBudget,
+    time_limit: Duration,
+    received: &AtomicU64,
+) -> TransferStopCode {
+    let preamble = match FramePreamble::read(stream, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX).await {
         Ok(preamble) => preamble,
-        Err(StreamError::Malformed | StreamError::Ended | StreamError::Reset { .. }) => return StopCode::Malformed,
+        Err(StreamError::Malformed | StreamError::Ended | StreamError::Reset { .. }) => {
+            return TransferStopCode::Malformed;
+        }
     };
-    let Ok(slot) = timeout(time_limit, budget.admit(preamble.bytes())).await else { return StopCode::NoCapacity };
+    let Ok(slot) = timeout(time_limit, budget.admit(preamble.bytes())).await else {
+        return TransferStopCode::NoCapacity;
+    };
     let Ok(header) = read_counted(stream, preamble.header_bytes as usize, received).await else {
-        return StopCode::Malformed;
+        return TransferStopCode::Malformed;
     };
     let Ok(body) = read_counted(stream, preamble.body_bytes as usize, received).await else {
-        return StopCode::Malformed;
+        return TransferStopCode::Malformed;
     };
     slot.deliver(Bulk { header, body });
-    StopCode::Received
+    TransferStopCode::Received
 }
 
 /// A stream that is reset on drop; quinn would finish the stream.
 #[derive(Debug)]
-struct ResetOnDrop {
+struct ResetOnDropStream {
     stream: SendStream,
 }
 
-impl ResetOnDrop {
+impl ResetOnDropStream {
     async fn write(&mut self, Bulk { header, body }: Bulk) -> Result<(), WriteError> {
-        self.stream.write_all(&Preamble::of(&header, &body).encode()).await?;
+        self.stream.write_all(&FramePreamble::of(&header, &body).encode()).await?;
         self.stream.write_chunk(header).await?;
         self.stream.write_chunk(body).await
     }
 }
 
-impl Drop for ResetOnDrop {
+impl Drop for ResetOnDropStream {
     fn drop(&mut self) {
         let _already_stopped = self.stream.reset(VarInt::from_u32(0));
     }
 }
 
-impl StopCode {
+impl TransferStopCode {
     fn code(self) -> VarInt {
         VarInt::from_u32(match self {
             Self::Received => 1,

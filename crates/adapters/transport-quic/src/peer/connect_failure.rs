@@ -4,7 +4,7 @@ use blockraft_transport::{ConnectFailure, PeerAddress};
 use quinn::ConnectionError;
 
 use crate::peer::handshake::DialError;
-use crate::refusal::{Refusal, UPGRADE_ADVICE};
+use crate::refusal::{ConnectionCloseReason, UPGRADE_ADVICE};
 use crate::trust::{HandshakeFailure, TrustSource};
 
 /// Describes the cause, or returns `None` if another connection superseded the dial.
@@ -36,22 +36,22 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSou
             (None, _) => return Some(Other(format!("the handshake failed: {error}"))),
         },
         RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
-            (Refusal::Settled | Refusal::Replaced, _) => return None,
-            (Refusal::Closing, _) => "it is stopping",
+            (ConnectionCloseReason::Settled | ConnectionCloseReason::Replaced, _) => return None,
+            (ConnectionCloseReason::Closing, _) => "it is stopping",
             // A release that is too old refuses our dial in this way, without telling its versions.
-            (Refusal::NoCommonVersion, _) => {
+            (ConnectionCloseReason::NoCommonVersion, _) => {
                 return Some(Other(format!(
                     "it has no protocol version in common with this node; if it runs an older release, {UPGRADE_ADVICE}"
                 )));
             }
-            (Refusal::TooOld, true) => return upgrade("this node's release is too old for it"),
-            (Refusal::TooOld, false) => return upgrade("its release is too old"),
-            (Refusal::UnexpectedNode | Refusal::Identity, _) => return another_node(),
-            (Refusal::LostKey, true) => "it reports this node's key as revoked",
-            (Refusal::LostKey, false) => "its key was revoked",
-            (Refusal::OtherIncarnation, false) => "it runs on another data directory than the member's",
-            (Refusal::Removed, false) => "it was removed from the cluster",
-            (Refusal::Superseded, false) => "it runs on a copy of the member's data directory",
+            (ConnectionCloseReason::TooOld, true) => return upgrade("this node's release is too old for it"),
+            (ConnectionCloseReason::TooOld, false) => return upgrade("its release is too old"),
+            (ConnectionCloseReason::UnexpectedNode | ConnectionCloseReason::Identity, _) => return another_node(),
+            (ConnectionCloseReason::LostKey, true) => "it reports this node's key as revoked",
+            (ConnectionCloseReason::LostKey, false) => "its key was revoked",
+            (ConnectionCloseReason::OtherIncarnation, false) => "it runs on another data directory than the member's",
+            (ConnectionCloseReason::Removed, false) => "it was removed from the cluster",
+            (ConnectionCloseReason::Superseded, false) => "it runs on a copy of the member's data directory",
             (refusal, _) => match refusal.identity() {
                 Some(reason) => reason.connect_failure(),
                 None => return Some(Other(format!("the connection was refused: {refusal}"))),

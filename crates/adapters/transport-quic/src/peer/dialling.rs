@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use blockraft_transport::connections::{Connection, Connections};
-use blockraft_transport::{ConnectFailure, PeerAddress, Probe};
+use blockraft_transport::{ConnectFailure, PeerAddress, PeerProbeOutcome};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::address_race::{look_up, race};
 use crate::handshakes::HandshakeLimiter;
-use crate::hello::Lane;
+use crate::hello::ConnectionLane;
 use crate::limits::QuicLimits;
 use crate::peer::backoff::Backoff;
 use crate::peer::connect_failure::describe;
 use crate::peer::handshake::{DialError, LocalIdentity, SERVER_NAME, subject};
-use crate::peer::link::LinkRoute;
+use crate::peer::link::PeerLinkHandle;
 use crate::peer::pairing::ConnectionPair;
-use crate::refusal::{Refusal, RefusalCounter};
+use crate::refusal::{ConnectionCloseReason, RefusalCounter};
 use crate::subject::Subject;
 use crate::trust::TrustSource;
 
@@ -30,7 +30,7 @@ pub(crate) struct DialContext<'a> {
     /// The address of the endpoint.
     pub(crate) local: SocketAddr,
     pub(crate) configs: &'a Mutex<DialConfigs>,
-    pub(crate) connections: &'a Connections<LinkRoute>,
+    pub(crate) connections: &'a Connections<PeerLinkHandle>,
     pub(crate) handshakes: &'a HandshakeLimiter,
     pub(crate) refusals: &'a RefusalCounter,
     /// Why the last dial of each disconnected peer failed.
@@ -52,7 +52,7 @@ impl DialContext<'_> {
         &self,
         node: NodeId,
         address: &PeerAddress,
-        carry: impl Fn(Connection<LinkRoute>, ConnectionPair) + Send + Sync,
+        carry: impl Fn(Connection<PeerLinkHandle>, ConnectionPair) + Send + Sync,
     ) {
         let mut backoff = Backoff::new(self.limits.dial_pause_max);
         let mut is_told = false;
@@ -64,7 +64,7 @@ impl DialContext<'_> {
                     backoff.reset();
                 }
                 Err(error) => {
-                    if matches!(error, DialError::RefusedByPeer(Refusal::LostKey)) && !is_told {
+                    if matches!(error, DialError::RefusedByPeer(ConnectionCloseReason::LostKey)) && !is_told {
                         is_told = true;
                         let advice = "give this node a new certificate with `blockraft members renew`";
                         tracing::warn!(%node, advice, "peer_refused_our_key_as_lost");
@@ -87,7 +87,7 @@ impl DialContext<'_> {
         &self,
         node: NodeId,
         address: &PeerAddress,
-    ) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
+    ) -> Result<(Connection<PeerLinkHandle>, ConnectionPair), DialError> {
         let addresses = look_up(address).await.map_err(DialError::Lookup)?;
         self.handshakes.set_member(node, &addresses);
         // Only the winner sends a Hello: a second one would replace the first connection at the peer.
@@ -99,7 +99,7 @@ impl DialContext<'_> {
     }
 
     /// Reads the certificate of the process at `address`. No Hello is sent, so no connection is replaced.
-    pub(crate) async fn probe(&self, address: &PeerAddress) -> Probe {
+    pub(crate) async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         let attempt = |remote| async move {
             timeout(self.limits.handshake_time_max, self.identify(remote)).await.unwrap_or(Err(DialError::TimedOut))
         };
@@ -110,19 +110,19 @@ impl DialContext<'_> {
             },
             Err(error) => DialError::Lookup(error),
         };
-        describe(&error, address, self.trust).map_or(Probe::Unsupported, Probe::Failed)
+        describe(&error, address, self.trust).map_or(PeerProbeOutcome::Unsupported, PeerProbeOutcome::Failed)
     }
 
-    async fn identify(&self, remote: SocketAddr) -> Result<Probe, DialError> {
-        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
+    async fn identify(&self, remote: SocketAddr) -> Result<PeerProbeOutcome, DialError> {
+        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(ConnectionCloseReason::Closing))?;
         let config = self.configs.lock().control.clone();
         let connection = endpoint.connect_with(config, self.reachable(remote)?, SERVER_NAME)?.await?;
         let found = subject(&connection);
-        Refusal::Closing.close(&connection);
+        ConnectionCloseReason::Closing.close(&connection);
         match found.map_err(DialError::RefusedByUs)? {
             Subject::Node { node: NodeId(0), .. } => Err(DialError::NotAdmitted),
-            Subject::Node { node, incarnation, .. } => Ok(Probe::Reached { node, incarnation }),
-            _ => Err(DialError::RefusedByUs(Refusal::WrongRole)),
+            Subject::Node { node, incarnation, .. } => Ok(PeerProbeOutcome::Reached { node, incarnation }),
+            _ => Err(DialError::RefusedByUs(ConnectionCloseReason::WrongRole)),
         }
     }
 
@@ -140,7 +140,7 @@ impl DialContext<'_> {
             } else if let DialError::Connection(error) = error
                 && let Some(warning) = self.trust.other_secret(error)
             {
-                self.refusals.note(Refusal::Handshake, remote, &warning);
+                self.refusals.note(ConnectionCloseReason::Handshake, remote, &warning);
             }
         })
     }
@@ -151,7 +151,7 @@ impl DialContext<'_> {
         node: NodeId,
         remote: SocketAddr,
     ) -> Result<(quinn::Connection, quinn::Connection), DialError> {
-        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(Refusal::Closing))?;
+        let endpoint = self.endpoint.lock().clone().ok_or(DialError::RefusedByUs(ConnectionCloseReason::Closing))?;
         let remote = self.reachable(remote)?;
         let lane = |config| {
             let connecting = endpoint.connect_with(config, remote, SERVER_NAME);
@@ -160,7 +160,7 @@ impl DialContext<'_> {
                 let refusal = match subject(&connection) {
                     // The peer dialled too and was faster: by a whole second if it was just starting and missed our first
                     // datagram. A replacement would lose the frames under way.
-                    _ if self.connections.connected(node).is_some() => Refusal::Settled,
+                    _ if self.connections.connected(node).is_some() => ConnectionCloseReason::Settled,
                     Ok(Subject::Node { node: found, .. }) if found == node => return Ok(connection),
                     // A member listens under the id 0 until it has an identity, and reports a long wait itself.
                     Ok(Subject::Node { node: NodeId(0), .. }) => {
@@ -172,7 +172,7 @@ impl DialContext<'_> {
                         return Err(DialError::AddressReused);
                     }
                     // Another node may have the address by now. Our Hello would replace the live connection to that node.
-                    Ok(Subject::Node { .. }) => Refusal::UnexpectedNode,
+                    Ok(Subject::Node { .. }) => ConnectionCloseReason::UnexpectedNode,
                     Ok(_) | Err(_) => return Ok(connection),
                 };
                 refusal.close(&connection);
@@ -192,8 +192,8 @@ impl DialContext<'_> {
 
     /// Closes a dial to `node` without a warning at either end.
     fn give_up(&self, connection: &quinn::Connection, node: NodeId) {
-        Refusal::Closing.close(connection);
-        self.refusals.note(Refusal::Closing, connection.remote_address(), &node);
+        ConnectionCloseReason::Closing.close(connection);
+        self.refusals.note(ConnectionCloseReason::Closing, connection.remote_address(), &node);
     }
 
     async fn greet(
@@ -201,17 +201,18 @@ impl DialContext<'_> {
         node: NodeId,
         control: quinn::Connection,
         bulk: quinn::Connection,
-    ) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
+    ) -> Result<(Connection<PeerLinkHandle>, ConnectionPair), DialError> {
         let dial = rand::random();
         let lane = |connection, lane| self.identity.greet(connection, node, (lane, dial));
-        let (control, bulk) = tokio::try_join!(lane(control, Lane::Control), lane(bulk, Lane::Bulk))?;
+        let (control, bulk) =
+            tokio::try_join!(lane(control, ConnectionLane::Control), lane(bulk, ConnectionLane::Bulk))?;
         let pair = ConnectionPair { control, bulk };
         let peer = pair.control.hello.peer();
         if pair.bulk.hello.peer() != peer {
-            pair.close(Refusal::HelloDisagrees);
-            return Err(DialError::RefusedByUs(Refusal::HelloDisagrees));
+            pair.close(ConnectionCloseReason::HelloDisagrees);
+            return Err(DialError::RefusedByUs(ConnectionCloseReason::HelloDisagrees));
         }
-        match self.connections.open(peer, self.identity.peer.node, pair.route()).map_err(Refusal::from) {
+        match self.connections.open(peer, self.identity.peer.node, pair.route()).map_err(ConnectionCloseReason::from) {
             Ok(link) => Ok((link, pair)),
             Err(refusal) => {
                 pair.close(refusal);

@@ -14,9 +14,9 @@ use quinn::{ConnectError, Connection, ConnectionError, RecvStream, SendStream, W
 use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 
-use crate::hello::{HELLO_BYTES_MAX, Hello, Lane};
+use crate::hello::{ConnectionLane, HELLO_BYTES_MAX, Hello};
 use crate::policy::IdentityPolicy;
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::subject::Subject;
 
@@ -52,9 +52,9 @@ pub(crate) enum DialError {
     #[error("the connection failed")]
     Connection(#[from] ConnectionError),
     #[error("the peer closed the connection: {0}")]
-    RefusedByPeer(Refusal),
+    RefusedByPeer(ConnectionCloseReason),
     #[error("we refused the peer: {0}")]
-    RefusedByUs(Refusal),
+    RefusedByUs(ConnectionCloseReason),
     #[error("the process at the address has not been admitted to the cluster yet")]
     NotAdmitted,
     #[error("the address now belongs to a newer member")]
@@ -69,18 +69,19 @@ impl LocalIdentity {
         &self,
         connection: Connection,
         node: NodeId,
-        (lane, dial): (Lane, u64),
+        (lane, dial): (ConnectionLane, u64),
     ) -> Result<LaneConnection, DialError> {
         let greeting = async {
-            let (mut send, mut receive) = connection.open_bi().await.map_err(|_| Refusal::MalformedHello)?;
+            let (mut send, mut receive) =
+                connection.open_bi().await.map_err(|_| ConnectionCloseReason::MalformedHello)?;
             self.say(&mut send, lane, dial).await?;
             let hello = hear(&mut receive).await?;
             if hello.node != node {
-                return Err(Refusal::UnexpectedNode);
+                return Err(ConnectionCloseReason::UnexpectedNode);
             }
             self.check(&connection, &hello)?;
             if (hello.lane, hello.dial) != (lane, dial) {
-                return Err(Refusal::HelloDisagrees);
+                return Err(ConnectionCloseReason::HelloDisagrees);
             }
             Ok((send, receive, hello))
         };
@@ -88,10 +89,10 @@ impl LocalIdentity {
             Ok((send, receive, hello)) => Ok(LaneConnection { connection, send, receive, hello }),
             Err(refusal) => match connection.close_reason() {
                 Some(reason) => {
-                    let refusal = Refusal::of(&reason);
+                    let refusal = ConnectionCloseReason::of(&reason);
                     self.report_peer_refusal(&connection, refusal);
                     // For a TLS failure, the connection error contains the alert, which is more informative.
-                    let refusal = refusal.filter(|refusal| *refusal != Refusal::Handshake);
+                    let refusal = refusal.filter(|refusal| *refusal != ConnectionCloseReason::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
                 }
                 None => {
@@ -103,66 +104,72 @@ impl LocalIdentity {
     }
 
     /// Receives the Hello of a node that dialled us. We respond with our own Hello once both lanes are connected.
-    pub(crate) async fn accept(&self, connection: Connection) -> Result<LaneConnection, Refusal> {
+    pub(crate) async fn accept(&self, connection: Connection) -> Result<LaneConnection, ConnectionCloseReason> {
         let (send, mut receive) =
-            connection.accept_bi().await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
-        let hello = hear(&mut receive).await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
+            connection.accept_bi().await.map_err(|_| ConnectionCloseReason::of_greeting(connection.close_reason()))?;
+        let hello =
+            hear(&mut receive).await.map_err(|_| ConnectionCloseReason::of_greeting(connection.close_reason()))?;
         self.check(&connection, &hello)?;
         Ok(LaneConnection { connection, send, receive, hello })
     }
 
     /// Sends our Hello.
-    pub(crate) async fn say(&self, send: &mut SendStream, lane: Lane, dial: u64) -> Result<(), Refusal> {
+    pub(crate) async fn say(
+        &self,
+        send: &mut SendStream,
+        lane: ConnectionLane,
+        dial: u64,
+    ) -> Result<(), ConnectionCloseReason> {
         let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
         // A dialler that has connected by another path has closed this connection, or dropped the stream just before.
         let unsaid = |error| match error {
-            WriteError::ConnectionLost(reason) => Refusal::of_greeting(Some(reason)),
-            WriteError::Stopped(_) => Refusal::Closing,
-            _ => Refusal::MalformedHello,
+            WriteError::ConnectionLost(reason) => ConnectionCloseReason::of_greeting(Some(reason)),
+            WriteError::Stopped(_) => ConnectionCloseReason::Closing,
+            _ => ConnectionCloseReason::MalformedHello,
         };
         send.write_all(&length).await.map_err(unsaid)?;
         send.write_all(&hello).await.map_err(unsaid)
     }
 
-    fn check(&self, connection: &Connection, hello: &Hello) -> Result<(), Refusal> {
+    fn check(&self, connection: &Connection, hello: &Hello) -> Result<(), ConnectionCloseReason> {
         let Subject::Node { cluster, node, incarnation } = subject(connection)? else {
-            return Err(Refusal::WrongRole);
+            return Err(ConnectionCloseReason::WrongRole);
         };
         if (hello.cluster, hello.node, hello.incarnation) != (cluster, node, incarnation) {
-            return Err(Refusal::HelloDisagrees);
+            return Err(ConnectionCloseReason::HelloDisagrees);
         }
         if node == self.peer.node {
-            return Err(Refusal::Identity);
+            return Err(ConnectionCloseReason::Identity);
         }
         let usable = self.check_versions(hello).and_then(|()| self.revoked_keys.check(&key(connection)?));
         // A recovered copy of a data directory runs without peers, and must not fence anybody.
         let wants_peers = hello.wire_version_max != 0 && *self.wire_versions.end() != 0;
         match usable {
-            Ok(()) => self.policy.admit(hello.peer()).map_err(Refusal::of_identity),
+            Ok(()) => self.policy.admit(hello.peer()).map_err(ConnectionCloseReason::of_identity),
             // The peer is refused either way, but only this reason stops its writes.
             Err(_) if wants_peers && self.policy.admit(hello.peer()) == Err(IdentityRefusal::Removed) => {
-                Err(Refusal::Removed)
+                Err(ConnectionCloseReason::Removed)
             }
             Err(refusal) => Err(refusal),
         }
     }
 
-    fn check_versions(&self, hello: &Hello) -> Result<(), Refusal> {
+    fn check_versions(&self, hello: &Hello) -> Result<(), ConnectionCloseReason> {
         // No release speaks version 0, which an endpoint offers in order to have no peers.
         if (1..*self.wire_versions.start()).contains(&hello.wire_version_max) {
-            return Err(Refusal::TooOld);
+            return Err(ConnectionCloseReason::TooOld);
         }
         if !hello.shares_version(&self.wire_versions) {
-            return Err(Refusal::NoCommonVersion);
+            return Err(ConnectionCloseReason::NoCommonVersion);
         }
         Ok(())
     }
 
     /// Tells the policy whether the peer accepted our identity. The peer's own identity was proved during the TLS
     /// handshake, unless its key is revoked.
-    fn report_peer_refusal(&self, connection: &Connection, refusal: Option<Refusal>) {
-        if let Some(reason) = refusal.and_then(Refusal::identity)
+    fn report_peer_refusal(&self, connection: &Connection, refusal: Option<ConnectionCloseReason>) {
+        if let Some(reason) = refusal.and_then(ConnectionCloseReason::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
             && cluster == self.cluster
             && key(connection).is_ok_and(|key| self.revoked_keys.check(&key).is_ok())
@@ -180,13 +187,17 @@ impl fmt::Debug for LaneConnection {
 }
 
 /// The subject of the other end's certificate, which the handshake has verified.
-pub(crate) fn subject(connection: &Connection) -> Result<Subject, Refusal> {
-    certificate(connection).and_then(|shown| Subject::of_certificate(&shown).ok()).ok_or(Refusal::Handshake)
+pub(crate) fn subject(connection: &Connection) -> Result<Subject, ConnectionCloseReason> {
+    certificate(connection)
+        .and_then(|shown| Subject::of_certificate(&shown).ok())
+        .ok_or(ConnectionCloseReason::Handshake)
 }
 
 /// The fingerprint of the other end's key.
-pub(crate) fn key(connection: &Connection) -> Result<KeyFingerprint, Refusal> {
-    certificate(connection).and_then(|shown| KeyFingerprint::of_certificate(&shown).ok()).ok_or(Refusal::Handshake)
+pub(crate) fn key(connection: &Connection) -> Result<KeyFingerprint, ConnectionCloseReason> {
+    certificate(connection)
+        .and_then(|shown| KeyFingerprint::of_certificate(&shown).ok())
+        .ok_or(ConnectionCloseReason::Handshake)
 }
 
 /// The other end's certificate.
@@ -195,14 +206,15 @@ pub(crate) fn certificate(connection: &Connection) -> Option<CertificateDer<'sta
     identity.into_iter().next()
 }
 
-async fn hear(receive: &mut RecvStream) -> Result<Hello, Refusal> {
-    let malformed = |_| Refusal::MalformedHello;
+async fn hear(receive: &mut RecvStream) -> Result<Hello, ConnectionCloseReason> {
+    let malformed = |_| ConnectionCloseReason::MalformedHello;
     let mut length = [0; 2];
     receive.read_exact(&mut length).await.map_err(malformed)?;
     let mut buffer = [0; HELLO_BYTES_MAX];
-    let bytes = buffer.get_mut(..usize::from(u16::from_be_bytes(length))).ok_or(Refusal::MalformedHello)?;
+    let bytes =
+        buffer.get_mut(..usize::from(u16::from_be_bytes(length))).ok_or(ConnectionCloseReason::MalformedHello)?;
     receive.read_exact(bytes).await.map_err(malformed)?;
-    Hello::decode(bytes).map_err(|_| Refusal::MalformedHello)
+    Hello::decode(bytes).map_err(|_| ConnectionCloseReason::MalformedHello)
 }
 
 /// A placeholder for the server name that TLS requires. Our names are in the certificates, and the placeholder isn't

@@ -12,12 +12,12 @@ use crate::limits::QuicLimits;
 use crate::peer::bulk_lane::BulkLane;
 use crate::peer::pairing::ConnectionPair;
 use crate::peer::{bulk_lane, handshake};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::RevokedKeys;
 
 /// The parts of a link that transfers and status reports use.
 #[derive(Clone, Debug)]
-pub(crate) struct LinkRoute {
+pub(crate) struct PeerLinkHandle {
     pub(crate) control: quinn::Connection,
     pub(crate) bulk: BulkLane,
     /// The newest version of the messages above the transport that the peer speaks.
@@ -25,15 +25,15 @@ pub(crate) struct LinkRoute {
 }
 
 impl ConnectionPair {
-    pub(crate) fn route(&self) -> LinkRoute {
-        LinkRoute {
+    pub(crate) fn route(&self) -> PeerLinkHandle {
+        PeerLinkHandle {
             control: self.control.connection.clone(),
             bulk: BulkLane::new(self.bulk.connection.clone()),
             wire_version_max: self.control.hello.wire_version_max,
         }
     }
 
-    pub(crate) fn close(&self, refusal: Refusal) {
+    pub(crate) fn close(&self, refusal: ConnectionCloseReason) {
         refusal.close(&self.control.connection);
         refusal.close(&self.bulk.connection);
     }
@@ -41,7 +41,7 @@ impl ConnectionPair {
 
 /// Carries frames and transfers until the link ends, closes both connections, and returns the reason.
 pub(crate) async fn carry(
-    link: Connection<LinkRoute>,
+    link: Connection<PeerLinkHandle>,
     mut pair: ConnectionPair,
     budget: BulkBudget,
     limits: &QuicLimits,
@@ -53,7 +53,9 @@ pub(crate) async fn carry(
     let bulk = pair.bulk.connection.clone();
     let lost = async {
         // The lanes have different keys if the peer renewed its certificate between the two dials.
-        let (Ok(one), Ok(other)) = (handshake::key(&control), handshake::key(&bulk)) else { return Refusal::Handshake };
+        let (Ok(one), Ok(other)) = (handshake::key(&control), handshake::key(&bulk)) else {
+            return ConnectionCloseReason::Handshake;
+        };
         tokio::select! {
             refusal = revoked_keys.until_listed(&one) => refusal,
             refusal = revoked_keys.until_listed(&other) => refusal,
@@ -70,11 +72,11 @@ pub(crate) async fn carry(
         why = control.closed() => why.to_string(),
         () = link.ended() => "this node replaced or closed the connection, or dropped the peer".to_owned(),
     };
-    pair.close(Refusal::Replaced);
+    pair.close(ConnectionCloseReason::Replaced);
     why
 }
 
-async fn write_frames(link: &Connection<LinkRoute>, send: &mut SendStream) -> String {
+async fn write_frames(link: &Connection<PeerLinkHandle>, send: &mut SendStream) -> String {
     while let Some(frame) = link.next_frame().await {
         let length = u32::try_from(frame.len()).expect("frames are checked against their limit").to_be_bytes();
         let written = match send.write_all(&length).await {
@@ -88,7 +90,7 @@ async fn write_frames(link: &Connection<LinkRoute>, send: &mut SendStream) -> St
     "this node replaced or closed the connection, or dropped the peer".to_owned()
 }
 
-async fn read_frames(link: &Connection<LinkRoute>, receive: &mut RecvStream) -> String {
+async fn read_frames(link: &Connection<PeerLinkHandle>, receive: &mut RecvStream) -> String {
     loop {
         let mut length = [0; 4];
         if let Err(error) = receive.read_exact(&mut length).await {

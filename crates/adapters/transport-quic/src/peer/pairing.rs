@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::hello::Lane;
+use crate::hello::ConnectionLane;
 use crate::peer::handshake::LaneConnection;
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 
 /// The connections that wait for the other lane of their dial. The limit on simultaneous handshakes also limits their
 /// number.
 #[derive(Debug, Default)]
-pub(crate) struct LanePairing {
+pub(crate) struct LanePairingTable {
     waiting: Mutex<BTreeMap<DialKey, UnpairedLane>>,
 }
 
@@ -26,14 +26,14 @@ pub(crate) struct ConnectionPair {
     pub(crate) bulk: LaneConnection,
 }
 
-impl LanePairing {
+impl LanePairingTable {
     /// Pairs a connection with the other lane of its dial. The second connection to arrive gets the pair. The first
     /// gets `None` once paired, or is closed if the other lane doesn't arrive in time.
     pub(crate) async fn meet(
         &self,
         half: LaneConnection,
         time_limit: Duration,
-    ) -> Result<Option<ConnectionPair>, Refusal> {
+    ) -> Result<Option<ConnectionPair>, ConnectionCloseReason> {
         let dial = (half.hello.peer(), half.hello.dial);
         let taken = {
             let mut waiting = self.waiting.lock();
@@ -52,7 +52,7 @@ impl LanePairing {
         match self.waiting.lock().remove(&dial) {
             None => Ok(None),
             Some(alone) => {
-                let refusal = Refusal::of_greeting(alone.half.connection.close_reason());
+                let refusal = ConnectionCloseReason::of_greeting(alone.half.connection.close_reason());
                 refusal.close(&alone.half.connection);
                 Err(refusal)
             }
@@ -73,14 +73,14 @@ struct UnpairedLane {
     taken: oneshot::Sender<()>,
 }
 
-fn pair(first: LaneConnection, second: LaneConnection) -> Result<ConnectionPair, Refusal> {
+fn pair(first: LaneConnection, second: LaneConnection) -> Result<ConnectionPair, ConnectionCloseReason> {
     match (first.hello.lane, second.hello.lane) {
-        (Lane::Control, Lane::Bulk) => Ok(ConnectionPair { control: first, bulk: second }),
-        (Lane::Bulk, Lane::Control) => Ok(ConnectionPair { control: second, bulk: first }),
-        (Lane::Control, Lane::Control) | (Lane::Bulk, Lane::Bulk) => {
-            Refusal::ProtocolViolation.close(&first.connection);
-            Refusal::ProtocolViolation.close(&second.connection);
-            Err(Refusal::ProtocolViolation)
+        (ConnectionLane::Control, ConnectionLane::Bulk) => Ok(ConnectionPair { control: first, bulk: second }),
+        (ConnectionLane::Bulk, ConnectionLane::Control) => Ok(ConnectionPair { control: second, bulk: first }),
+        (ConnectionLane::Control, ConnectionLane::Control) | (ConnectionLane::Bulk, ConnectionLane::Bulk) => {
+            ConnectionCloseReason::ProtocolViolation.close(&first.connection);
+            ConnectionCloseReason::ProtocolViolation.close(&second.connection);
+            Err(ConnectionCloseReason::ProtocolViolation)
         }
     }
 }

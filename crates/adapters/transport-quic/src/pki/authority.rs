@@ -21,7 +21,7 @@ use crate::provider::provider;
 use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
-pub use crate::pki::validity::Validity;
+pub use crate::pki::validity::CertificateValidity;
 
 /// A cluster's certificate authority, with its private key.
 ///
@@ -41,7 +41,7 @@ pub struct Authority {
 /// Why no certificate could be made.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum IssueError {
+pub enum IssueCertificateError {
     /// The subject belongs to another cluster than the authority.
     #[error("the CA of cluster {authority} can't issue certificates for cluster {subject}")]
     OtherCluster {
@@ -71,18 +71,18 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// [`IssueError::Certificate`] when the key can't be generated.
-    pub fn generate(cluster: ClusterId) -> Result<Self, IssueError> {
-        Self::generate_for(cluster, Validity::starting_now(AUTHORITY_DAYS))
+    /// [`IssueCertificateError::Certificate`] when the key can't be generated.
+    pub fn generate(cluster: ClusterId) -> Result<Self, IssueCertificateError> {
+        Self::generate_for(cluster, CertificateValidity::starting_now(AUTHORITY_DAYS))
     }
 
     /// Makes the authority of a new cluster with a validity of the caller's choice.
     ///
     /// # Errors
     ///
-    /// [`IssueError::Certificate`] when the key can't be generated.
-    pub fn generate_for(cluster: ClusterId, validity: Validity) -> Result<Self, IssueError> {
-        let key = KeyPair::generate().map_err(|source| IssueError::Certificate { cluster, source })?;
+    /// [`IssueCertificateError::Certificate`] when the key can't be generated.
+    pub fn generate_for(cluster: ClusterId, validity: CertificateValidity) -> Result<Self, IssueCertificateError> {
+        let key = KeyPair::generate().map_err(|source| IssueCertificateError::Certificate { cluster, source })?;
         Self::with_key(cluster, key, validity)
     }
 
@@ -90,16 +90,20 @@ impl Authority {
     ///
     /// The authority's key is always Ed25519: all members must derive the same key, whatever their release, and ring makes
     /// no other type from a seed.
-    pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueError> {
+    pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueCertificateError> {
         let cluster = subject.cluster();
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&[ED25519_PKCS8_HEAD, seed].concat().into(), &PKCS_ED25519);
-        let key = key.map_err(|source| IssueError::Certificate { cluster, source })?;
-        let always = Validity { from: UNIX_EPOCH, until: UNIX_EPOCH + END_MAX };
+        let key = key.map_err(|source| IssueCertificateError::Certificate { cluster, source })?;
+        let always = CertificateValidity { from: UNIX_EPOCH, until: UNIX_EPOCH + END_MAX };
         Self::with_key(cluster, key, always)?.issue_for(subject, always)
     }
 
-    pub(crate) fn with_key(cluster: ClusterId, key: KeyPair, validity: Validity) -> Result<Self, IssueError> {
-        let failed = |source| IssueError::Certificate { cluster, source };
+    pub(crate) fn with_key(
+        cluster: ClusterId,
+        key: KeyPair,
+        validity: CertificateValidity,
+    ) -> Result<Self, IssueCertificateError> {
+        let failed = |source| IssueCertificateError::Certificate { cluster, source };
         let mut params = authority_params(cluster);
         validity.apply(&mut params);
         let certificate = params.self_signed(&key).map_err(failed)?;
@@ -110,9 +114,10 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// [`IssueError::Certificate`] when the key can't be read.
-    pub fn from_pem(cluster: ClusterId, certificate_pem: &str, key_pem: &str) -> Result<Self, IssueError> {
-        let key = KeyPair::from_pem(key_pem).map_err(|source| IssueError::Certificate { cluster, source })?;
+    /// [`IssueCertificateError::Certificate`] when the key can't be read.
+    pub fn from_pem(cluster: ClusterId, certificate_pem: &str, key_pem: &str) -> Result<Self, IssueCertificateError> {
+        let key =
+            KeyPair::from_pem(key_pem).map_err(|source| IssueCertificateError::Certificate { cluster, source })?;
         let voucher_pem = certificate_with_key(key_pem);
         Ok(Self { cluster, certificate_pem: certificate_pem.to_owned(), key, voucher_pem })
     }
@@ -124,12 +129,12 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// [`IssueError::Succeeding`] until the predecessor was [dropped](Self::drop_predecessor), and
-    /// [`IssueError::Certificate`].
-    pub fn succeed(&self) -> Result<Self, IssueError> {
+    /// [`IssueCertificateError::Succeeding`] until the predecessor was [dropped](Self::drop_predecessor), and
+    /// [`IssueCertificateError::Certificate`].
+    pub fn succeed(&self) -> Result<Self, IssueCertificateError> {
         let cluster = self.cluster;
         if self.has_predecessor() {
-            return Err(IssueError::Succeeding { cluster });
+            return Err(IssueCertificateError::Succeeding { cluster });
         }
         let validity = self.successor_validity();
         let successor = Self::generate_for(cluster, validity)?;
@@ -139,7 +144,7 @@ impl Authority {
         let issuer_params = authority_params(cluster);
         let issuer = Issuer::from_params(&issuer_params, &self.key);
         let voucher = params.signed_by(&successor.key, &issuer);
-        let voucher = voucher.map_err(|source| IssueError::Certificate { cluster, source })?;
+        let voucher = voucher.map_err(|source| IssueCertificateError::Certificate { cluster, source })?;
         let certificate_pem = format!("{}\n{}", self.own_certificate_pem().trim_end(), successor.certificate_pem);
         Ok(Self { certificate_pem, voucher_pem: Some(voucher.pem()), ..successor })
     }
@@ -209,18 +214,23 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// [`IssueError`].
-    pub fn issue(&self, subject: &Subject) -> Result<Credentials, IssueError> {
-        self.issue_for(subject, Validity::starting_now(SUBJECT_DAYS))
+    /// [`IssueCertificateError`].
+    pub fn issue(&self, subject: &Subject) -> Result<Credentials, IssueCertificateError> {
+        self.issue_for(subject, CertificateValidity::starting_now(SUBJECT_DAYS))
     }
 
     /// Issues a certificate and a fresh key with a validity of the caller's choice.
     ///
     /// # Errors
     ///
-    /// [`IssueError`].
-    pub fn issue_for(&self, subject: &Subject, validity: Validity) -> Result<Credentials, IssueError> {
-        let key = KeyPair::generate().map_err(|source| IssueError::Certificate { cluster: self.cluster, source })?;
+    /// [`IssueCertificateError`].
+    pub fn issue_for(
+        &self,
+        subject: &Subject,
+        validity: CertificateValidity,
+    ) -> Result<Credentials, IssueCertificateError> {
+        let key = KeyPair::generate()
+            .map_err(|source| IssueCertificateError::Certificate { cluster: self.cluster, source })?;
         self.certify(&key, subject, validity)
     }
 
@@ -228,12 +238,12 @@ impl Authority {
         &self,
         key: &KeyPair,
         subject: &Subject,
-        validity: Validity,
-    ) -> Result<Credentials, IssueError> {
+        validity: CertificateValidity,
+    ) -> Result<Credentials, IssueCertificateError> {
         if subject.cluster() != self.cluster {
-            return Err(IssueError::OtherCluster { authority: self.cluster, subject: subject.cluster() });
+            return Err(IssueCertificateError::OtherCluster { authority: self.cluster, subject: subject.cluster() });
         }
-        let failed = |source| IssueError::Certificate { cluster: self.cluster, source };
+        let failed = |source| IssueCertificateError::Certificate { cluster: self.cluster, source };
         let mut params = CertificateParams::default();
         let name = subject.to_string().as_str().try_into().map_err(failed)?;
         params.subject_alt_names = vec![SanType::URI(name)];
@@ -257,12 +267,12 @@ impl Authority {
 
     /// Nodes consider the authority that expires later to be the newer one, so the successor must expire later whatever
     /// the clock says.
-    fn successor_validity(&self) -> Validity {
-        let usual = Validity::starting_now(AUTHORITY_DAYS);
+    fn successor_validity(&self) -> CertificateValidity {
+        let usual = CertificateValidity::starting_now(AUTHORITY_DAYS);
         let own = certificate("authority", self.own_certificate_pem()).ok();
-        let Some(own) = own.and_then(|own| Validity::of_certificate(&own).ok()) else { return usual };
+        let Some(own) = own.and_then(|own| CertificateValidity::of_certificate(&own).ok()) else { return usual };
         let later = (own.until + Duration::from_secs(1)).min(UNIX_EPOCH + END_MAX);
-        Validity { until: usual.until.max(later), ..usual }
+        CertificateValidity { until: usual.until.max(later), ..usual }
     }
 
     /// The certificate that belongs to the key, among the trusted certificates.

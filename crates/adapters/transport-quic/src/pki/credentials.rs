@@ -3,7 +3,7 @@
 use core::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_transport::CertificateEnds;
+use blockraft_transport::CertificateExpiryTimes;
 use rustls::RootCertStore;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::server::ParsedCertificate;
@@ -13,7 +13,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem};
 use thiserror::Error;
 
 use crate::pki::bundle;
-use crate::pki::validity::Validity;
+use crate::pki::validity::CertificateValidity;
 use crate::provider::provider;
 use crate::revoked_keys::KeyFingerprint;
 use crate::subject::{Subject, SubjectError};
@@ -104,8 +104,8 @@ impl Credentials {
     /// # Errors
     ///
     /// [`CredentialsError::Pem`] and [`CredentialsError::Subject`].
-    pub fn validity(&self) -> Result<Validity, CredentialsError> {
-        Ok(Validity::of_certificate(&certificate("certificate", &self.certificate_pem)?)?)
+    pub fn validity(&self) -> Result<CertificateValidity, CredentialsError> {
+        Ok(CertificateValidity::of_certificate(&certificate("certificate", &self.certificate_pem)?)?)
     }
 
     /// The validity period of the authority, or if there are several, of the one that expires last.
@@ -116,17 +116,20 @@ impl Credentials {
     /// # Errors
     ///
     /// [`CredentialsError::Pem`] and [`CredentialsError::Subject`].
-    pub fn authority_validity(&self) -> Result<Validity, CredentialsError> {
+    pub fn authority_validity(&self) -> Result<CertificateValidity, CredentialsError> {
         let authorities = certificates("authority", &self.authority_pem)?;
-        let validities = authorities.iter().map(Validity::of_certificate).collect::<Result<Vec<_>, _>>()?;
+        let validities = authorities.iter().map(CertificateValidity::of_certificate).collect::<Result<Vec<_>, _>>()?;
         let last = validities.into_iter().max_by_key(|validity| validity.until);
         last.ok_or(CredentialsError::Pem { part: "authority", source: pem::Error::NoItemsFound })
     }
 
     /// The expiry times of the certificate and the authority; `None` if they are unreadable.
-    pub(crate) fn ends(&self) -> Option<CertificateEnds> {
-        let end = |validity: Validity| validity.until.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Some(CertificateEnds { node: end(self.validity().ok()?), authority: end(self.authority_validity().ok()?) })
+    pub(crate) fn ends(&self) -> Option<CertificateExpiryTimes> {
+        let end = |validity: CertificateValidity| validity.until.duration_since(UNIX_EPOCH).unwrap_or_default();
+        Some(CertificateExpiryTimes {
+            node: end(self.validity().ok()?),
+            authority: end(self.authority_validity().ok()?),
+        })
     }
 
     /// Whether the credentials trust every authority in `authority_pem`; an unreadable text names no authority.

@@ -4,7 +4,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 
 use crate::pki::bundle;
-use crate::pki::validity::Validity;
+use crate::pki::validity::CertificateValidity;
 use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
@@ -16,7 +16,7 @@ pub struct HeldCertificate {
     /// The fingerprint of the holder's key.
     pub key: KeyFingerprint,
     /// The validity period of the certificate.
-    pub validity: Validity,
+    pub validity: CertificateValidity,
     /// The certificate alone, as PEM.
     pub pem: String,
 }
@@ -31,7 +31,7 @@ pub fn held_certificates(pem: &str) -> Vec<HeldCertificate> {
         Some(HeldCertificate {
             subject: Subject::of_certificate(&certificate).ok()?,
             key: KeyFingerprint::of_certificate(&certificate).ok()?,
-            validity: Validity::of_certificate(&certificate).ok()?,
+            validity: CertificateValidity::of_certificate(&certificate).ok()?,
             pem: section.to_owned() + "\n",
         })
     };

@@ -10,14 +10,14 @@ use crate::subject::SubjectError;
 
 /// The validity period of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Validity {
+pub struct CertificateValidity {
     /// The first moment.
     pub from: SystemTime,
     /// The last moment.
     pub until: SystemTime,
 }
 
-impl Validity {
+impl CertificateValidity {
     /// From an hour ago, so that a slightly slow clock doesn't refuse a new certificate, until `days` days from now.
     #[must_use]
     pub fn starting_now(days: u32) -> Self {

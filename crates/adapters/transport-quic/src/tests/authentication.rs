@@ -10,13 +10,13 @@ use tokio::task::JoinSet;
 
 use crate::client::connection::{ClientConnection, ConnectError};
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
-use crate::hello::{Hello, Lane};
+use crate::hello::{ConnectionLane, Hello};
 use crate::peer::handshake::{LaneConnection, SERVER_NAME};
-use crate::peer::pairing::LanePairing;
-use crate::pki::authority::{Authority, Validity};
+use crate::peer::pairing::LanePairingTable;
+use crate::pki::authority::{Authority, CertificateValidity};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::tests::harness::{CLUSTER, Cluster, Node, failure, limits, loopback, peer, soon, start, subject};
 use crate::tests::revoked_keys::key;
 use crate::tls;
@@ -45,8 +45,8 @@ async fn raw_with(
 }
 
 /// Sends bytes as a Hello on a connection of node 2, and returns the code of the close.
-async fn said(node: &Node, cluster: &Cluster, hello: &[u8]) -> Option<Refusal> {
-    Refusal::of(&close_after(node, cluster, hello).await)
+async fn said(node: &Node, cluster: &Cluster, hello: &[u8]) -> Option<ConnectionCloseReason> {
+    ConnectionCloseReason::of(&close_after(node, cluster, hello).await)
 }
 
 async fn close_after(node: &Node, cluster: &Cluster, hello: &[u8]) -> quinn::ConnectionError {
@@ -75,9 +75,9 @@ async fn a_node_of_another_authority_is_refused_by_both_ends() {
     let node = cluster.start(peer(1, 1));
     let intruder = other_cluster.start(peer(2, 1));
     intruder.dial(&node, 1);
-    node.refuses(Refusal::Handshake).await;
+    node.refuses(ConnectionCloseReason::Handshake).await;
     node.dial(&intruder, 2);
-    intruder.refuses(Refusal::Handshake).await;
+    intruder.refuses(ConnectionCloseReason::Handshake).await;
     honest_traffic_flows(&node, &cluster).await;
     assert_eq!(intruder.transport.send(NodeId(1), "x".into()), Err(SendError::NotConnected { peer: NodeId(1) }));
 }
@@ -94,10 +94,10 @@ async fn a_name_of_another_cluster_is_refused_although_the_signature_is_good() {
     let node = cluster.start(peer(1, 1));
     let refused = match raw(&node, &twisted, tls::config::PEER_ALPN).await {
         Err(_) => true,
-        Ok((_endpoint, connection)) => Refusal::of(&soon("a close", connection.closed()).await).is_some(),
+        Ok((_endpoint, connection)) => ConnectionCloseReason::of(&soon("a close", connection.closed()).await).is_some(),
     };
     assert!(refused);
-    node.refuses(Refusal::Handshake).await;
+    node.refuses(ConnectionCloseReason::Handshake).await;
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -107,8 +107,8 @@ async fn dialling_a_member_without_an_identity_is_no_fault() {
     let node = cluster.start(peer(1, 1));
     let empty = cluster.start(peer(0, 1));
     node.dial(&empty, 2);
-    node.refuses(Refusal::Closing).await;
-    assert!(!node.transport.refusals().into_keys().any(Refusal::is_fault));
+    node.refuses(ConnectionCloseReason::Closing).await;
+    assert!(!node.transport.refusals().into_keys().any(ConnectionCloseReason::is_fault));
 }
 
 #[tokio::test]
@@ -118,7 +118,7 @@ async fn the_dialler_refuses_another_node_than_the_expected_one() {
     let other = cluster.start(peer(3, 1));
     node.transport.set_peer(NodeId(2), Some(other.address()));
     // Node 1 asks for node 2 at the address of node 3, and node 3 responds truthfully.
-    node.refuses(Refusal::UnexpectedNode).await;
+    node.refuses(ConnectionCloseReason::UnexpectedNode).await;
     assert_eq!(node.transport.send(NodeId(2), "x".into()), Err(SendError::NotConnected { peer: NodeId(2) }));
 }
 
@@ -171,9 +171,9 @@ async fn a_dialler_that_needs_its_connection_no_more_is_not_blamed() {
     let (_endpoint, connection) = raw(&node, &credentials, tls::config::PEER_ALPN).await.unwrap();
     let (mut send, _receive) = connection.open_bi().await.unwrap();
     send.write_all(&[0]).await.unwrap();
-    Refusal::Settled.close(&connection);
-    node.refuses(Refusal::Settled).await;
-    assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+    ConnectionCloseReason::Settled.close(&connection);
+    node.refuses(ConnectionCloseReason::Settled).await;
+    assert!(!node.transport.refusals().contains_key(&ConnectionCloseReason::MalformedHello));
 }
 
 /// The dialler closes one lane of an overtaken dial with a reason, and drops the other.
@@ -183,8 +183,8 @@ async fn a_dialler_that_drops_its_connection_is_not_blamed() {
     let node = cluster.start(peer(1, 1));
     let (_endpoint, connection) = raw(&node, &cluster.credentials(peer(2, 1)), tls::config::PEER_ALPN).await.unwrap();
     drop(connection);
-    node.refuses(Refusal::Closing).await;
-    assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+    node.refuses(ConnectionCloseReason::Closing).await;
+    assert!(!node.transport.refusals().contains_key(&ConnectionCloseReason::MalformedHello));
 }
 
 /// The ends of dropped streams may arrive before the close.
@@ -197,14 +197,14 @@ async fn a_dialler_that_waits_for_the_response_no_more_is_not_blamed() {
     for _ in 0..2 {
         lanes.push(raw(&node, &credentials, tls::config::PEER_ALPN).await.unwrap());
     }
-    for ((_, connection), lane) in lanes.iter().zip([Lane::Control, Lane::Bulk]) {
+    for ((_, connection), lane) in lanes.iter().zip([ConnectionLane::Control, ConnectionLane::Bulk]) {
         let (mut send, receive) = connection.open_bi().await.unwrap();
         drop(receive);
         let hello = Hello::new(CLUSTER, peer(2, 1), lane, 1, &(1..=1)).encode();
         send.write_all(&[&(hello.len() as u16).to_be_bytes(), &hello[..]].concat()).await.unwrap();
     }
-    node.refuses(Refusal::Closing).await;
-    assert!(!node.transport.refusals().contains_key(&Refusal::MalformedHello));
+    node.refuses(ConnectionCloseReason::Closing).await;
+    assert!(!node.transport.refusals().contains_key(&ConnectionCloseReason::MalformedHello));
 }
 
 #[tokio::test]
@@ -217,9 +217,12 @@ async fn a_single_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
     let dialler = bind(None);
     let tls = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
     let config = endpoint::client_config(tls, ConnectionPurpose::Bulk, &limits).unwrap();
-    let settled = Some(Refusal::Settled.code());
-    for (close, expected) in [(None, Refusal::MalformedHello), (settled, Refusal::Settled), (Some(0), Refusal::Closing)]
-    {
+    let settled = Some(ConnectionCloseReason::Settled.code());
+    for (close, expected) in [
+        (None, ConnectionCloseReason::MalformedHello),
+        (settled, ConnectionCloseReason::Settled),
+        (Some(0), ConnectionCloseReason::Closing),
+    ] {
         let dialling = dialler.connect_with(config.clone(), server.local_addr().unwrap(), SERVER_NAME).unwrap();
         let accepting = async { server.accept().await.unwrap().await };
         let (dialled, connection) =
@@ -235,9 +238,9 @@ async fn a_single_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
             connection,
             send,
             receive,
-            hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)),
+            hello: Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Bulk, 1, &(1..=1)),
         };
-        assert_eq!(LanePairing::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
+        assert_eq!(LanePairingTable::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
     }
 }
 
@@ -248,11 +251,14 @@ async fn a_clients_certificate_is_refused_on_the_peers_lane() {
     let credentials = cluster.client("mallory");
     let (_endpoint, connection) = raw(&node, &credentials, tls::config::PEER_ALPN).await.unwrap();
     let (mut send, _receive) = connection.open_bi().await.unwrap();
-    let hello = Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &(1..=1)).encode();
+    let hello = Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Control, 1, &(1..=1)).encode();
     send.write_all(&(hello.len() as u16).to_be_bytes()).await.unwrap();
     send.write_all(&hello).await.unwrap();
-    assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::WrongRole));
-    node.refuses(Refusal::WrongRole).await;
+    assert_eq!(
+        ConnectionCloseReason::of(&soon("a close", connection.closed()).await),
+        Some(ConnectionCloseReason::WrongRole)
+    );
+    node.refuses(ConnectionCloseReason::WrongRole).await;
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -262,8 +268,11 @@ async fn a_nodes_certificate_is_refused_on_the_clients_lane() {
     let node = cluster.start(peer(1, 1));
     let credentials = cluster.credentials(peer(2, 1));
     let (_endpoint, connection) = raw(&node, &credentials, tls::config::CLIENT_ALPN).await.unwrap();
-    assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::WrongRole));
-    node.refuses(Refusal::WrongRole).await;
+    assert_eq!(
+        ConnectionCloseReason::of(&soon("a close", connection.closed()).await),
+        Some(ConnectionCloseReason::WrongRole)
+    );
+    node.refuses(ConnectionCloseReason::WrongRole).await;
 }
 
 /// A client's certificate must not pass for a node's at the dialling end.
@@ -293,9 +302,12 @@ async fn whoever_shows_no_certificate_is_refused() {
     without.client_auth_cert_resolver = Arc::new(NoCertificate);
     let config = endpoint::client_config(without, ConnectionPurpose::Control, &limits()).unwrap();
     if let Ok((_endpoint, connection)) = raw_with(&node, config).await {
-        assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::Handshake));
+        assert_eq!(
+            ConnectionCloseReason::of(&soon("a close", connection.closed()).await),
+            Some(ConnectionCloseReason::Handshake)
+        );
     }
-    node.refuses(Refusal::Handshake).await;
+    node.refuses(ConnectionCloseReason::Handshake).await;
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -323,15 +335,18 @@ async fn a_certificate_is_refused_before_and_after_its_time() {
     let now = SystemTime::now();
     let hour = Duration::from_secs(3_600);
     let year = Duration::from_secs(365 * 86_400);
-    let expired = Validity { from: now - year, until: now - hour };
-    let future = Validity { from: now + hour, until: now + year };
+    let expired = CertificateValidity { from: now - year, until: now - hour };
+    let future = CertificateValidity { from: now + hour, until: now + year };
     for (refusals, validity) in [(1, expired), (2, future)] {
         let credentials = cluster.authority.issue_for(&subject(CLUSTER, peer(2, 1)), validity).unwrap();
         if let Ok((_endpoint, connection)) = raw(&node, &credentials, tls::config::PEER_ALPN).await {
-            assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::Handshake));
+            assert_eq!(
+                ConnectionCloseReason::of(&soon("a close", connection.closed()).await),
+                Some(ConnectionCloseReason::Handshake)
+            );
         }
-        node.refuses(Refusal::Handshake).await;
-        assert_eq!(node.transport.refusals().get(&Refusal::Handshake), Some(&refusals));
+        node.refuses(ConnectionCloseReason::Handshake).await;
+        assert_eq!(node.transport.refusals().get(&ConnectionCloseReason::Handshake), Some(&refusals));
     }
     honest_traffic_flows(&node, &cluster).await;
 }
@@ -344,7 +359,7 @@ async fn another_protocol_is_refused() {
         let refused = raw(&node, &cluster.credentials(peer(2, 1)), protocol).await;
         assert!(refused.is_err());
     }
-    node.refuses(Refusal::Handshake).await;
+    node.refuses(ConnectionCloseReason::Handshake).await;
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -352,14 +367,14 @@ async fn another_protocol_is_refused() {
 async fn a_hello_that_disagrees_with_the_certificate_is_refused() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
-    let of = |cluster, peer| Hello::new(cluster, peer, Lane::Control, 1, &(1..=1)).encode();
+    let of = |cluster, peer| Hello::new(cluster, peer, ConnectionLane::Control, 1, &(1..=1)).encode();
     let other_incarnation = Peer { incarnation: Incarnation::from_bytes([0xee; 16]), ..peer(2, 1) };
     for hello in
         [of(ClusterId::from_bytes([0xdd; 16]), peer(2, 1)), of(CLUSTER, peer(3, 1)), of(CLUSTER, other_incarnation)]
     {
-        assert_eq!(said(&node, &cluster, &hello).await, Some(Refusal::HelloDisagrees));
+        assert_eq!(said(&node, &cluster, &hello).await, Some(ConnectionCloseReason::HelloDisagrees));
     }
-    assert_eq!(node.transport.refusals().get(&Refusal::HelloDisagrees), Some(&3));
+    assert_eq!(node.transport.refusals().get(&ConnectionCloseReason::HelloDisagrees), Some(&3));
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -367,12 +382,12 @@ async fn a_hello_that_disagrees_with_the_certificate_is_refused() {
 async fn a_hello_that_is_garbage_cut_or_too_large_is_refused() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
-    let good = Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &(1..=1)).encode();
+    let good = Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Control, 1, &(1..=1)).encode();
     let mut later_version = good.clone();
     later_version[0] = 2;
     let trailing = [&good[..], &[0]].concat();
     for hello in [&[][..], &[0xff; 200], &good[..good.len() - 1], &trailing, &later_version, &[1; 5_000]] {
-        assert_eq!(said(&node, &cluster, hello).await, Some(Refusal::MalformedHello));
+        assert_eq!(said(&node, &cluster, hello).await, Some(ConnectionCloseReason::MalformedHello));
     }
     honest_traffic_flows(&node, &cluster).await;
 }
@@ -381,8 +396,8 @@ async fn a_hello_that_is_garbage_cut_or_too_large_is_refused() {
 async fn without_a_common_version_there_is_no_connection() {
     let cluster = Cluster::new();
     let node = cluster.start(peer(1, 1));
-    let hello = Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &(2..=9)).encode();
-    assert_eq!(said(&node, &cluster, &hello).await, Some(Refusal::NoCommonVersion));
+    let hello = Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Control, 1, &(2..=9)).encode();
+    assert_eq!(said(&node, &cluster, &hello).await, Some(ConnectionCloseReason::NoCommonVersion));
     honest_traffic_flows(&node, &cluster).await;
 }
 
@@ -391,15 +406,15 @@ async fn without_a_common_version_there_is_no_connection() {
 async fn a_peer_with_only_older_versions_is_told_how_to_upgrade() {
     let cluster = Cluster::new();
     let node = start(QuicConfig { wire_versions: 14..=14, ..cluster.config(peer(1, 1)) });
-    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &versions).encode();
+    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Control, 1, &versions).encode();
     let close = close_after(&node, &cluster, &hello(1..=13)).await;
     assert_eq!(
         close.to_string(),
         "closed by peer: release too old: stop all members, and upgrade them together (code 17)"
     );
-    node.refuses(Refusal::TooOld).await;
+    node.refuses(ConnectionCloseReason::TooOld).await;
     // A rehearsal of a recovery offers version 0, and is no reason to stop the members.
-    assert_eq!(said(&node, &cluster, &hello(0..=0)).await, Some(Refusal::NoCommonVersion));
+    assert_eq!(said(&node, &cluster, &hello(0..=0)).await, Some(ConnectionCloseReason::NoCommonVersion));
 }
 
 #[derive(Debug)]
@@ -431,9 +446,9 @@ async fn a_wiped_and_a_removed_node_are_refused_by_policy_and_an_unknown_one_is_
     let wiped = cluster.start(peer(2, 1));
     let removed = cluster.start(peer(3, 1));
     wiped.dial(&node, 1);
-    node.refuses(Refusal::OtherIncarnation).await;
+    node.refuses(ConnectionCloseReason::OtherIncarnation).await;
     removed.dial(&node, 1);
-    node.refuses(Refusal::Removed).await;
+    node.refuses(ConnectionCloseReason::Removed).await;
     let known = cluster.start(Peer { incarnation, ..peer(2, 2) });
     known.dial(&node, 1);
     node.expect(Incoming::Connected(Peer { incarnation, ..peer(2, 2) })).await;
@@ -445,10 +460,10 @@ async fn a_removed_node_hears_of_its_removal_whatever_its_versions_and_key() {
     let cluster = Cluster::new();
     let policy = Arc::new(Knows { node: NodeId(3), incarnation: peer(3, 1).incarnation, removed: NodeId(2) });
     let config = |wire_versions| QuicConfig { wire_versions, policy: policy.clone(), ..cluster.config(peer(1, 1)) };
-    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), Lane::Control, 1, &versions).encode();
+    let hello = |versions| Hello::new(CLUSTER, peer(2, 1), ConnectionLane::Control, 1, &versions).encode();
     let node = start(config(14..=14));
     for versions in [1..=13, 15..=16] {
-        assert_eq!(said(&node, &cluster, &hello(versions)).await, Some(Refusal::Removed));
+        assert_eq!(said(&node, &cluster, &hello(versions)).await, Some(ConnectionCloseReason::Removed));
     }
 
     let credentials = cluster.credentials(peer(2, 1));
@@ -461,7 +476,7 @@ async fn a_removed_node_hears_of_its_removal_whatever_its_versions_and_key() {
     assert_eq!(soon("a refusal", refusals.recv()).await, Some((NodeId(1), IdentityRefusal::Removed)));
 
     let rehearsal = start(config(0..=0));
-    assert_eq!(said(&rehearsal, &cluster, &hello(14..=14)).await, Some(Refusal::NoCommonVersion));
+    assert_eq!(said(&rehearsal, &cluster, &hello(14..=14)).await, Some(ConnectionCloseReason::NoCommonVersion));
 }
 
 #[cfg(mutations)]
@@ -512,7 +527,7 @@ async fn a_node_with_a_revoked_key_fences_nobody() {
     let policy = Arc::new(Knows { node: NodeId(3), incarnation: peer(3, 1).incarnation, removed: NodeId(2) });
     let revoked = start(QuicConfig { credentials, policy, ..cluster.config(peer(1, 1)) });
     member.dial(&revoked, 1);
-    revoked.refuses(Refusal::Removed).await;
+    revoked.refuses(ConnectionCloseReason::Removed).await;
     let reason = failure(&member, 1).await;
     assert!(refusals.try_recv().is_err(), "{reason}");
 
@@ -536,7 +551,7 @@ async fn policy_is_asked_by_the_dialler_too() {
     let node = start(config);
     let wiped = cluster.start(peer(2, 1));
     node.dial(&wiped, 2);
-    node.refuses(Refusal::OtherIncarnation).await;
+    node.refuses(ConnectionCloseReason::OtherIncarnation).await;
 }
 
 #[tokio::test]
@@ -545,7 +560,7 @@ async fn a_node_with_our_own_id_is_refused() {
     let node = cluster.start(peer(1, 1));
     let double = cluster.start(peer(1, 2));
     double.transport.set_peer(NodeId(1), Some(node.address()));
-    node.refuses(Refusal::Identity).await;
+    node.refuses(ConnectionCloseReason::Identity).await;
 }
 
 #[tokio::test]

@@ -10,10 +10,10 @@ use bytes::Bytes;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::client::connection::{ClientConnection, RequestError, StreamCode};
+use crate::client::connection::{ClientConnection, RequestError, StreamResetCode};
 use crate::client::listener::{ClientListener, RespondError};
-use crate::frame::Preamble;
-use crate::refusal::Refusal;
+use crate::frame::FramePreamble;
+use crate::refusal::ConnectionCloseReason;
 use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon, start};
 
 async fn client(cluster: &Cluster, node: &Node) -> ClientConnection {
@@ -159,7 +159,7 @@ async fn only_a_refusal_says_that_nothing_was_done() {
     assert_eq!(response, Err(RequestError::Unknown));
     assert_eq!(client.request("d".into(), Bytes::new()).await, Err(RequestError::NotSent));
     assert!(!client.is_open());
-    assert_eq!(client.refusal(), Some(Refusal::Closing));
+    assert_eq!(client.refusal(), Some(ConnectionCloseReason::Closing));
 }
 
 /// Two requests fill a client's half of the budget; a third waits unread until the first has a response.
@@ -200,8 +200,8 @@ async fn connections_of_one_address_are_bounded() {
         assert!(two.request("2".into(), Bytes::new()).await.is_ok());
         let three = client(&cluster, &node).await;
         assert!(three.request("3".into(), Bytes::new()).await.is_err());
-        node.refuses(Refusal::TooMany).await;
-        assert_eq!(three.refusal(), Some(Refusal::TooMany));
+        node.refuses(ConnectionCloseReason::TooMany).await;
+        assert_eq!(three.refusal(), Some(ConnectionCloseReason::TooMany));
         one.close().await;
         let freed = async { while client(&cluster, &node).await.request("4".into(), Bytes::new()).await.is_err() {} };
         soon("a free place", freed).await;
@@ -246,7 +246,7 @@ async fn requests_that_never_come_hold_up_nobody() {
     let idle = client(&cluster, &node).await;
     let announce = || async {
         let (mut send, receive) = idle.open_stream().await;
-        let preamble = Preamble { header_bytes: 100, body_bytes: BULK_BODY_BYTES_MAX as u32 };
+        let preamble = FramePreamble { header_bytes: 100, body_bytes: BULK_BODY_BYTES_MAX as u32 };
         send.write_all(&preamble.encode()).await.unwrap();
         (send, receive)
     };
@@ -263,7 +263,7 @@ async fn requests_that_never_come_hold_up_nobody() {
             assert_eq!(response.err(), None);
         }
         let refused = announced[0].1.read_chunk(1, true).await;
-        let busy = quinn::ReadError::Reset(StreamCode::Busy.code());
+        let busy = quinn::ReadError::Reset(StreamResetCode::Busy.code());
         assert!(matches!(refused, Err(error) if error == busy), "it may ask again");
     };
     tokio::select! { () = asking => {}, () = serving => panic!("the node closed") }
@@ -277,7 +277,7 @@ async fn a_client_that_does_not_read_its_response_loses_it() {
     let node = start(config);
     let client = client(&cluster, &node).await;
     let (mut send, _unread) = client.open_stream().await;
-    send.write_all(&Preamble { header_bytes: 3, body_bytes: 0 }.encode()).await.unwrap();
+    send.write_all(&FramePreamble { header_bytes: 3, body_bytes: 0 }.encode()).await.unwrap();
     send.write_all(b"get").await.unwrap();
     let request = soon("the request", node.clients.accept()).await.unwrap();
     let long = Bytes::from(vec![1; 16 << 20]);

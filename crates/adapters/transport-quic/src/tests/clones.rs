@@ -8,7 +8,7 @@ use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
 use crate::policy::{IdentityPolicy, IdentityRefusal};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::tests::harness::{Cluster, Node, failure, loopback, peer, start};
 use crate::tests::line::line;
 use crate::transport::QuicConfig;
@@ -90,7 +90,7 @@ async fn a_process_is_not_told_to_exit_only_because_it_came_second() {
     clone.dial(&one, 1);
     one.expect(Incoming::Connected(peer(2, 2))).await;
     member.dial(&one, 1);
-    one.refuses(Refusal::Settled).await;
+    one.refuses(ConnectionCloseReason::Settled).await;
     assert_eq!(member.transport.connect_failure(NodeId(1)), None);
     clone.transport.close().await;
     member.expect(Incoming::Connected(peer(1, 1))).await;
@@ -103,6 +103,6 @@ async fn a_process_is_not_told_to_exit_only_because_the_other_has_the_members_ad
     one.dial(&at_address, 2);
     one.expect(Incoming::Connected(peer(2, 1))).await;
     moved.dial(&one, 1);
-    one.refuses(Refusal::Settled).await;
+    one.refuses(ConnectionCloseReason::Settled).await;
     assert_eq!(moved.transport.connect_failure(NodeId(1)), None);
 }

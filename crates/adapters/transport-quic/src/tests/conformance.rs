@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_transport::Peer;
-use blockraft_transport::suite::{Fixture, Started};
+use blockraft_transport::suite::{Fixture, StartedTransport};
 use tokio::task::JoinSet;
 
 use crate::tests::harness::{Cluster, loopback};
@@ -29,19 +29,19 @@ impl OverQuic {
 
 #[async_trait]
 impl Fixture for OverQuic {
-    async fn start(&self, peer: Peer) -> Started {
+    async fn start(&self, peer: Peer) -> StartedTransport {
         let node = self.cluster.start(peer);
         let address = node.address();
-        Started { transport: Arc::new(node.transport), address }
+        StartedTransport { transport: Arc::new(node.transport), address }
     }
 
-    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<StartedTransport> {
         let transport = self.cluster.start(peer).transport;
         let front = tokio::net::UdpSocket::from_std(self.front.try_clone().unwrap()).unwrap();
         let mut relay = self.relay.lock().unwrap();
         relay.abort_all();
         relay.spawn(line(front, transport.local_address(), Duration::ZERO));
-        Some(Started { transport: Arc::new(transport), address: self.front.local_addr().unwrap().into() })
+        Some(StartedTransport { transport: Arc::new(transport), address: self.front.local_addr().unwrap().into() })
     }
 
     async fn sleep(&self, time: Duration) {

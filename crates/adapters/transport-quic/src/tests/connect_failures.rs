@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_transport::{ConnectFailure, Incoming, Probe, Transport};
+use blockraft_transport::{ConnectFailure, Incoming, PeerProbeOutcome, Transport};
 use blockraft_types::NodeId;
 use tokio::net::UdpSocket;
 
@@ -89,12 +89,12 @@ async fn a_probe_tells_who_responds_and_leaves_the_connection_alone() {
     one.dial(&two, 2);
     two.expect(Incoming::Connected(peer(1, 1))).await;
     for (node, identity) in [(&one, peer(1, 1)), (&two, peer(2, 1))] {
-        let reached = Probe::Reached { node: identity.node, incarnation: identity.incarnation };
+        let reached = PeerProbeOutcome::Reached { node: identity.node, incarnation: identity.incarnation };
         assert_eq!(one.transport.probe(&node.address()).await, reached);
     }
     let foreign = Cluster::new().start(peer(2, 1));
     let cause = ConnectFailure::Other("it uses another cluster's secret or CA".to_owned());
-    assert_eq!(one.transport.probe(&foreign.address()).await, Probe::Failed(cause));
+    assert_eq!(one.transport.probe(&foreign.address()).await, PeerProbeOutcome::Failed(cause));
 
     one.expect(Incoming::Connected(peer(2, 1))).await;
     one.transport.send(NodeId(2), "still here".into()).unwrap();

@@ -20,10 +20,10 @@ use crate::client::connection::{ClientConnection, RequestError};
 use crate::endpoint::{self, ResetKey};
 use crate::limits::MTU_BYTES_MAX;
 use crate::limits::{QuicLimits, STREAMS_MAX};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::tests::harness::{CLUSTER, Cluster, NEVER, Node, limits, loopback, peer, soon, start};
 use crate::tests::line::line;
-use crate::transport::{QuicConfig, SocketFailed};
+use crate::transport::{QuicConfig, SocketFailedError};
 
 async fn connected(cluster: &Cluster) -> (Node, Node) {
     let one = cluster.start(peer(1, 1));
@@ -53,7 +53,7 @@ async fn a_dial_that_was_overtaken_replaces_no_connection_that_lives() {
     two.expect(Incoming::Connected(peer(1, 1))).await;
 
     let relaying = tokio::spawn(line(listening, two.transport.local_address(), Duration::ZERO));
-    two.refuses(Refusal::Settled).await;
+    two.refuses(ConnectionCloseReason::Settled).await;
     relaying.abort();
     one.transport.send(NodeId(2), "to two".into()).unwrap();
     two.transport.send(NodeId(1), "to one".into()).unwrap();
@@ -114,7 +114,7 @@ async fn a_socket_that_fails_is_told_and_one_that_is_closed_is_not() {
     assert!(timeout(Duration::from_millis(50), &mut failed).await.is_err(), "it works");
     let listen = one.transport.local_address();
     one.transport.go_on_with(Arc::new(Broken));
-    assert_eq!(soon("the failure", failed).await, SocketFailed { listen });
+    assert_eq!(soon("the failure", failed).await, SocketFailedError { listen });
     two.transport.close().await;
     drop(two);
     assert!(timeout(Duration::from_millis(50), closed).await.is_err(), "it was closed");

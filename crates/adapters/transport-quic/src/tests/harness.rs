@@ -14,7 +14,7 @@ use crate::limits::QuicLimits;
 use crate::pki::authority::Authority;
 use crate::pki::credentials::Credentials;
 use crate::policy::AdmitAll;
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::subject::Subject;
 use crate::transport::{QuicConfig, QuicTransport};
 
@@ -82,7 +82,7 @@ impl Node {
     }
 
     /// Waits until the node has counted a refusal with the given reason.
-    pub(crate) async fn refuses(&self, refusal: Refusal) {
+    pub(crate) async fn refuses(&self, refusal: ConnectionCloseReason) {
         let noted = async {
             while !self.transport.refusals().contains_key(&refusal) {
                 tokio::task::yield_now().await;

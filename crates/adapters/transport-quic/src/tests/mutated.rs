@@ -2,7 +2,7 @@
 
 use blockraft_test_inputs::check_parser;
 
-use crate::frame::Preamble;
+use crate::frame::FramePreamble;
 use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
@@ -26,10 +26,10 @@ fn mutated_fingerprints_round_trip_in_lower_case() {
 #[test]
 fn mutated_preambles_round_trip() {
     let samples =
-        [(1, 0), (300, u32::MAX)].map(|(header_bytes, body_bytes)| Preamble { header_bytes, body_bytes }.encode());
+        [(1, 0), (300, u32::MAX)].map(|(header_bytes, body_bytes)| FramePreamble { header_bytes, body_bytes }.encode());
     check_parser(&samples.each_ref().map(|sample| &sample[1..]), |bytes| {
-        let Some(preamble) = Preamble::decode(bytes) else { return false };
-        assert_eq!(Preamble::decode(&preamble.encode()[1..]), Some(preamble));
+        let Some(preamble) = FramePreamble::decode(bytes) else { return false };
+        assert_eq!(FramePreamble::decode(&preamble.encode()[1..]), Some(preamble));
         true
     });
 }

@@ -6,16 +6,19 @@ use blockraft_transport::{Incoming, Transport};
 use blockraft_types::NodeId;
 
 use crate::client::connection::{ClientConnection, ConnectError};
-use crate::pki::authority::Validity;
+use crate::pki::authority::CertificateValidity;
 use crate::pki::credentials::{Credentials, CredentialsError, certificate_with_key};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon, start, subject};
 use crate::transport::{BindError, QuicConfig};
 
 /// A node's certificate that expired a day ago.
 fn ended(cluster: &Cluster, node: u64) -> Credentials {
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
-    cluster.authority.issue_for(&subject(CLUSTER, peer(node, 1)), Validity { from: ago(2), until: ago(1) }).unwrap()
+    cluster
+        .authority
+        .issue_for(&subject(CLUSTER, peer(node, 1)), CertificateValidity { from: ago(2), until: ago(1) })
+        .unwrap()
 }
 
 async fn connect(cluster: &Cluster, node: &Node) -> Result<ClientConnection, ConnectError> {
@@ -32,7 +35,7 @@ async fn a_node_whose_certificate_ended_is_reached_again_once_it_shows_a_new_one
     assert!(refused.is_certificate_outdated(), "{refused:?}");
     let other = cluster.start(peer(2, 1));
     node.dial(&other, 2);
-    other.refuses(Refusal::Handshake).await;
+    other.refuses(ConnectionCloseReason::Handshake).await;
 
     node.transport.renew(&cluster.credentials(peer(1, 1))).unwrap();
     let client = connect(&cluster, &node).await.unwrap();
@@ -50,7 +53,8 @@ async fn connections_that_live_outlast_a_renewal_and_new_ones_see_it() {
     one.expect(Incoming::Connected(peer(2, 1))).await;
     let until = |connection: &ClientConnection| connection.certificate_validity().unwrap().until;
     let before = connect(&cluster, &one).await.unwrap();
-    let short = cluster.authority.issue_for(&subject(CLUSTER, peer(1, 1)), Validity::starting_now(7)).unwrap();
+    let short =
+        cluster.authority.issue_for(&subject(CLUSTER, peer(1, 1)), CertificateValidity::starting_now(7)).unwrap();
     let told = one.transport.certificate_ends().unwrap();
     one.transport.renew(&short).unwrap();
     let told_now = one.transport.certificate_ends().unwrap();

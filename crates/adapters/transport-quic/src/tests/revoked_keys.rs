@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::client::connection::ClientConnection;
 use crate::pki::credentials::Credentials;
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::{KeyFingerprint, ParseFingerprintError};
 use crate::tests::harness::{CLUSTER, Cluster, Node, peer, soon, start};
 use crate::transport::QuicConfig;
@@ -17,7 +17,7 @@ async fn connect(node: &Node, credentials: &Credentials) -> ClientConnection {
 }
 
 /// The node's reason to close the connection.
-async fn closed(connection: &ClientConnection) -> Option<Refusal> {
+async fn closed(connection: &ClientConnection) -> Option<ConnectionCloseReason> {
     let asking = async { while connection.prove().await.is_ok() {} };
     soon("the connection is closed", asking).await;
     connection.refusal()
@@ -38,9 +38,9 @@ async fn a_client_with_a_lost_key_is_refused_at_once_and_hears_why() {
     assert_eq!((thief.prove().await, alice.prove().await), (Ok(()), Ok(())));
 
     node.transport.refuse_keys(BTreeSet::from([key(&lost)]));
-    assert_eq!(closed(&thief).await, Some(Refusal::LostKey));
-    assert_eq!(closed(&connect(&node, &lost).await).await, Some(Refusal::LostKey));
-    assert_eq!(node.transport.refusals().get(&Refusal::LostKey), Some(&2));
+    assert_eq!(closed(&thief).await, Some(ConnectionCloseReason::LostKey));
+    assert_eq!(closed(&connect(&node, &lost).await).await, Some(ConnectionCloseReason::LostKey));
+    assert_eq!(node.transport.refusals().get(&ConnectionCloseReason::LostKey), Some(&2));
     assert_eq!(alice.prove().await, Ok(()), "a new key under the same name is another key");
 
     node.transport.refuse_keys(BTreeSet::new());
@@ -59,7 +59,7 @@ async fn a_node_with_a_lost_key_is_cut_off_until_it_has_a_new_one() {
     one.expect(Incoming::Connected(peer(2, 1))).await;
     one.transport.refuse_keys(BTreeSet::from([key(&lost)]));
     one.expect(Incoming::Disconnected(peer(2, 1).node)).await;
-    one.refuses(Refusal::LostKey).await;
+    one.refuses(ConnectionCloseReason::LostKey).await;
 
     two.transport.renew(&cluster.credentials(peer(2, 1))).unwrap();
     one.expect(Incoming::Connected(peer(2, 1))).await;

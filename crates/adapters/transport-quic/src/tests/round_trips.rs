@@ -14,7 +14,7 @@ use rustls::{CipherSuite, ClientConfig, NamedGroup, RootCertStore, ServerConfig}
 
 use crate::endpoint::{self, ConnectionPurpose};
 use crate::peer::handshake::SERVER_NAME;
-use crate::pki::authority::{AUTHORITY_DAYS, Authority, SUBJECT_DAYS, Validity};
+use crate::pki::authority::{AUTHORITY_DAYS, Authority, CertificateValidity, SUBJECT_DAYS};
 use crate::pki::credentials::{Credentials, ParsedCredentials};
 use crate::provider::provider;
 use crate::tests::harness::{CLUSTER, limits, peer, subject};
@@ -42,8 +42,8 @@ fn a_chain_beyond_the_amplification_limit_costs_a_round_trip() {
 #[test]
 fn a_member_of_0_7_0_connects_in_both_directions_whatever_the_key_types() {
     let p256 = || KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-    let stored = Authority::with_key(CLUSTER, p256(), Validity::starting_now(AUTHORITY_DAYS)).unwrap();
-    let validity = Validity::starting_now(SUBJECT_DAYS);
+    let stored = Authority::with_key(CLUSTER, p256(), CertificateValidity::starting_now(AUTHORITY_DAYS)).unwrap();
+    let validity = CertificateValidity::starting_now(SUBJECT_DAYS);
     let credentials = stored.certify(&p256(), &subject(CLUSTER, peer(1, 1)), validity).unwrap();
     let (old_client, old_server) = member_of_0_7_0(&credentials);
     for authority in [stored.succeed().unwrap(), stored] {

@@ -16,7 +16,7 @@ use crate::endpoint;
 use crate::opener::Quic;
 use crate::pki::authority::Authority;
 use crate::policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
-use crate::refusal::Refusal;
+use crate::refusal::ConnectionCloseReason;
 use crate::subject::Subject;
 use crate::transport::{QuicConfig, QuicTransport};
 
@@ -28,7 +28,7 @@ fn binding(id: u64) -> Binding {
     Binding::new(peer(id, 1), loopback().into(), Arc::new(AdmitAll))
 }
 
-async fn refuses(transport: &QuicTransport, refusal: Refusal) {
+async fn refuses(transport: &QuicTransport, refusal: ConnectionCloseReason) {
     let noted = async {
         while !transport.refusals().contains_key(&refusal) {
             tokio::task::yield_now().await;
@@ -43,8 +43,8 @@ async fn only_members_with_the_same_secret_connect() {
     let unknown_peer = Quic::from_secret(SECRET.replace('0', "1")).unwrap().bind(&binding(3)).unwrap();
     unknown_peer.set_peer(NodeId(1), Some(one.local_address().into()));
     // A dialler counts a failed handshake only with the warning about the secret.
-    refuses(&unknown_peer, Refusal::Handshake).await;
-    refuses(&one, Refusal::Handshake).await;
+    refuses(&unknown_peer, ConnectionCloseReason::Handshake).await;
+    refuses(&one, ConnectionCloseReason::Handshake).await;
 
     let two = Quic::from_secret(format!("\u{feff} {SECRET}\r\n")).unwrap().open(binding(2)).await.unwrap();
     two.set_peer(NodeId(1), Some(one.local_address().into()));
@@ -85,7 +85,7 @@ async fn the_policy_of_the_binding_has_the_last_word() {
     let one = quic().bind(&Binding::new(peer(1, 1), loopback().into(), Arc::new(RefuseAll))).unwrap();
     let two = quic().bind(&binding(2)).unwrap();
     two.set_peer(NodeId(1), Some(one.local_address().into()));
-    refuses(&one, Refusal::Removed).await;
+    refuses(&one, ConnectionCloseReason::Removed).await;
 }
 
 #[tokio::test]

@@ -6,14 +6,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::kubo_layout::names::{EXTENSION, LOST_AND_FOUND};
-use crate::kubo_layout::sharding::Sharding;
+use crate::kubo_layout::sharding::ShardingScheme;
 
 /// The entries of a directory that may hold blocks, in no particular order and in constant memory. The iterator ends
 /// after an error.
 ///
 /// It skips `lost+found` and hidden entries: unfinished writes, snapshots of the volume, or the attributes that macOS copies.
 #[derive(Debug)]
-pub struct Entries {
+pub struct BlockDirectoryEntries {
     rest: Option<ReadDir>,
     level: DirectoryLevel,
 }
@@ -24,7 +24,7 @@ enum DirectoryLevel {
     Shard,
 }
 
-impl Entries {
+impl BlockDirectoryEntries {
     /// Lists the entries of the top-level `blocks` directory, including the `SHARDING` file.
     ///
     /// # Errors
@@ -42,7 +42,7 @@ impl Entries {
     }
 }
 
-impl Iterator for Entries {
+impl Iterator for BlockDirectoryEntries {
     type Item = io::Result<Entry>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -75,7 +75,7 @@ impl Entry {
 
     /// Whether the entry has the name of a shard directory.
     #[must_use]
-    pub fn is_shard(&self, sharding: Sharding) -> bool {
+    pub fn is_shard(&self, sharding: ShardingScheme) -> bool {
         self.name().to_str().is_some_and(|name| sharding.is_shard(name))
     }
 
@@ -100,7 +100,7 @@ impl Entry {
 mod tests {
     use std::fs;
 
-    use super::Entries;
+    use super::BlockDirectoryEntries;
 
     #[test]
     fn hidden_entries_and_lost_and_found_are_skipped() {
@@ -108,7 +108,8 @@ mod tests {
         for name in ["lost+found", ".temp", "._CIQA.data", "X3"] {
             fs::create_dir(directory.path().join(name)).unwrap();
         }
-        let entries = Entries::of_root(directory.path()).unwrap().map(|entry| entry.unwrap().path().to_owned());
+        let entries =
+            BlockDirectoryEntries::of_root(directory.path()).unwrap().map(|entry| entry.unwrap().path().to_owned());
         assert_eq!(Vec::from_iter(entries), [directory.path().join("X3")]);
     }
 
@@ -118,7 +119,9 @@ mod tests {
         for name in ["put-123", ".data", "._CIQA.data", "CIQA.data", "CIQB.data.old"] {
             fs::write(directory.path().join(name), "").unwrap();
         }
-        let keys = Entries::of_shard(directory.path()).unwrap().map(|entry| entry.unwrap().key().unwrap().to_owned());
+        let keys = BlockDirectoryEntries::of_shard(directory.path())
+            .unwrap()
+            .map(|entry| entry.unwrap().key().unwrap().to_owned());
         assert_eq!(Vec::from_iter(keys), ["CIQA"]);
     }
 }

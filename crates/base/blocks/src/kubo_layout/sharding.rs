@@ -10,7 +10,7 @@ use crate::kubo_layout::names::{EXTENSION, OWNER, README, SHARDING, encode_key};
 
 /// The shard function in a `SHARDING` file, which selects the characters of a key that name its shard directory.
 #[derive(Clone, Copy, Debug)]
-pub struct Sharding {
+pub struct ShardingScheme {
     function: ShardFunction,
     width: usize,
 }
@@ -22,7 +22,7 @@ enum ShardFunction {
     NextToLast,
 }
 
-impl Sharding {
+impl ShardingScheme {
     /// Parses the text of `SHARDING`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -96,12 +96,12 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use cid::Cid;
 
-    use super::{DEFAULT_SHARDING, Sharding};
+    use super::{DEFAULT_SHARDING, ShardingScheme};
 
     #[test]
     fn mutated_shard_functions_cause_no_panic() {
         check_parser(&[DEFAULT_SHARDING], |bytes| {
-            Sharding::parse(&String::from_utf8_lossy(bytes))
+            ShardingScheme::parse(&String::from_utf8_lossy(bytes))
                 .map(|sharding| sharding.block_paths(&Cid::default()))
                 .is_some()
         });

@@ -61,24 +61,26 @@ impl SimdSupport {
     /// The digests of at most [`count`](Self::count) messages, in order.
     pub(crate) fn of_group(self, messages: &[&[u8]]) -> Vec<Digest> {
         match self {
-            Self::Avx2(avx2) => Simd::vectorize(avx2, MessageGroup { vectors: avx2, avx2, messages }),
+            Self::Avx2(avx2) => Simd::vectorize(avx2, SimdMessageBatch { vectors: avx2, avx2, messages }),
             // The short vectors are faster, and don't lower the processor's clock as much.
             Self::Avx512(avx512) if messages.len() <= V3::U32_LANES => {
-                Simd::vectorize(avx512, MessageGroup { vectors: *avx512, avx2: *avx512, messages })
+                Simd::vectorize(avx512, SimdMessageBatch { vectors: *avx512, avx2: *avx512, messages })
             }
-            Self::Avx512(avx512) => Simd::vectorize(avx512, MessageGroup { vectors: avx512, avx2: *avx512, messages }),
+            Self::Avx512(avx512) => {
+                Simd::vectorize(avx512, SimdMessageBatch { vectors: avx512, avx2: *avx512, messages })
+            }
         }
     }
 }
 
 /// A group of messages to hash in `vectors`, using all instructions that the caller of [`WithSimd`] enables.
-struct MessageGroup<'a, S> {
+struct SimdMessageBatch<'a, S> {
     vectors: S,
     avx2: V3,
     messages: &'a [&'a [u8]],
 }
 
-impl<S: Simd> MessageGroup<'_, S> {
+impl<S: Simd> SimdMessageBatch<'_, S> {
     /// The sixteen words of each lane's block.
     #[inline(always)]
     fn words<'a>(&self, block: impl Fn(usize) -> &'a MessageBlock) -> [S::u32s; 16] {
@@ -94,7 +96,7 @@ impl<S: Simd> MessageGroup<'_, S> {
     }
 }
 
-impl<S: Simd> WithSimd for MessageGroup<'_, S> {
+impl<S: Simd> WithSimd for SimdMessageBatch<'_, S> {
     type Output = Vec<Digest>;
 
     #[inline(always)]

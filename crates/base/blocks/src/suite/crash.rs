@@ -15,7 +15,7 @@ use futures::future::join_all;
 use crate::block::Block;
 use crate::hash::HashCode;
 use crate::store::{BlockStore, Lookup};
-use crate::suite::{OpenFailure, Violation};
+use crate::suite::{OpenFailure, StoreContractViolation};
 
 /// The results of a crash test without violations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,12 +57,12 @@ async fn write_on(store: &dyn BlockStore, first: u64) {
 ///
 /// # Errors
 ///
-/// The first [`Violation`]. A child that can't be started, or a store that doesn't open, is a violation too.
+/// The first [`StoreContractViolation`]. A child that can't be started, or a store that doesn't open, is a violation too.
 pub fn kill_and_check(
     rounds: u64,
     mut child: impl FnMut(u64) -> Command,
     mut open: impl FnMut() -> Result<Arc<dyn BlockStore>, OpenFailure>,
-) -> Result<CrashTestReport, Violation> {
+) -> Result<CrashTestReport, StoreContractViolation> {
     let mut acknowledged = BTreeMap::new();
     let mut survived = CrashTestReport::default();
     for round in 0..rounds {
@@ -76,9 +76,9 @@ pub fn kill_and_check(
         for (n, last_report) in &acknowledged {
             let found = block_on(store.get(*numbered(*n).multihash())).map_err(|error| broken(round, &error))?;
             match (last_report, found) {
-                (LastChildReport::Put, Lookup::Present(_)) => kept += 1,
-                (LastChildReport::Deleted, Lookup::Absent) => gone += 1,
-                (LastChildReport::Trying, Lookup::Present(_) | Lookup::Absent) => {}
+                (ChildProcessBlockReport::Put, Lookup::Present(_)) => kept += 1,
+                (ChildProcessBlockReport::Deleted, Lookup::Absent) => gone += 1,
+                (ChildProcessBlockReport::Trying, Lookup::Present(_) | Lookup::Absent) => {}
                 (last_report, found) => {
                     return Err(broken(round, &format!("block {n}: it was {last_report:?}, and is {found:?}")));
                 }
@@ -92,13 +92,17 @@ pub fn kill_and_check(
 
 /// The last report of a child about a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LastChildReport {
+enum ChildProcessBlockReport {
     Put,
     Trying,
     Deleted,
 }
 
-fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, LastChildReport>) -> io::Result<()> {
+fn run_until(
+    mut command: Command,
+    lines: u64,
+    acknowledged: &mut BTreeMap<u64, ChildProcessBlockReport>,
+) -> io::Result<()> {
     let mut child = command.stdout(Stdio::piped()).spawn()?;
     let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
     let mut heard = 0;
@@ -119,12 +123,12 @@ fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, 
     if heard < lines { Err(io::Error::other("the child ended before it was killed")) } else { Ok(()) }
 }
 
-fn parse(line: &str) -> Option<(u64, LastChildReport)> {
+fn parse(line: &str) -> Option<(u64, ChildProcessBlockReport)> {
     let (verb, n) = line.split_once(' ')?;
     let last_report = match verb {
-        "put" => LastChildReport::Put,
-        "try" => LastChildReport::Trying,
-        "del" => LastChildReport::Deleted,
+        "put" => ChildProcessBlockReport::Put,
+        "try" => ChildProcessBlockReport::Trying,
+        "del" => ChildProcessBlockReport::Deleted,
         _ => return None,
     };
     Some((n.parse().ok()?, last_report))
@@ -140,8 +144,8 @@ fn numbered(n: u64) -> Block {
     Block::hash(HashCode::Blake3, n.to_le_bytes().repeat(1 + (n as usize * 131) % 2_000))
 }
 
-fn broken(round: u64, found: &dyn std::fmt::Display) -> Violation {
-    Violation { check: "what was acknowledged survives a kill", found: format!("round {round}: {found}") }
+fn broken(round: u64, found: &dyn std::fmt::Display) -> StoreContractViolation {
+    StoreContractViolation { check: "what was acknowledged survives a kill", found: format!("round {round}: {found}") }
 }
 
 const WRITERS: u64 = 4;

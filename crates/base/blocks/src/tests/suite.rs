@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use futures::executor::block_on;
 
 use crate::fault::{FaultConfig, SyncBehavior};
-use crate::suite::{self, Damage, OpenFailure, Persistence, StoreFactory, Violation};
+use crate::suite::{self, DamageInjectionOutcome, OpenFailure, Persistence, StoreContractViolation, StoreFactory};
 use crate::{
     Block, BlockStore, DeleteOutcome, FaultyStore, Lookup, MemoryStore, Multihash, Page, PutOutcome, ReadError,
     VouchedBlock, VouchedStore, WriteError,
@@ -37,9 +37,9 @@ impl StoreFactory for Remembering {
         Ok(Arc::new(WrongStore { inner: faulty, mutation: self.mutation, closed: AtomicBool::new(false) }))
     }
 
-    async fn damage(&self, place: &Self::Place, multihash: &Multihash) -> Damage {
+    async fn damage(&self, place: &Self::Place, multihash: &Multihash) -> DamageInjectionOutcome {
         assert!(place.damage(multihash));
-        Damage::Done
+        DamageInjectionOutcome::Done
     }
 
     fn cramped_place(&self) -> Option<Self::Place> {
@@ -178,7 +178,7 @@ impl VouchedStore for WrongStore {
     }
 }
 
-fn verdict(faults: FaultConfig, mutation: Mutation) -> Result<(), Violation> {
+fn verdict(faults: FaultConfig, mutation: Mutation) -> Result<(), StoreContractViolation> {
     block_on(suite::run(&Remembering { faults, mutation }))
 }
 

@@ -41,7 +41,7 @@ fn bytes_that_changed_are_noticed() {
 fn who_vouches_wrongly_makes_no_block() {
     let name = *Block::hash(HashCode::Sha2_256, "hello").multihash();
     let vouched = VouchedBlock::receive(name, "jello", crc32c::crc32c(b"jello")).unwrap();
-    assert!(matches!(vouched.verify(), Err(VerifyError::Mismatch { .. })));
+    assert!(matches!(vouched.verify(), Err(BlockVerifyError::Mismatch { .. })));
 }
 
 #[test]

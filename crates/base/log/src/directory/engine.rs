@@ -3,14 +3,14 @@
 /// An engine that keeps its log in a [`Directory`](crate::directory::Directory).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
-pub enum Engine {
+pub enum DirectoryLogEngine {
     /// `blockraft-log-file`.
     File,
     /// `blockraft-log-redb`.
     Redb,
 }
 
-impl Engine {
+impl DirectoryLogEngine {
     /// The name of redb's database.
     pub const REDB_DATABASE: &str = "log.redb";
     /// The file name suffix of the segments of a file log.

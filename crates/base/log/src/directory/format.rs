@@ -3,8 +3,8 @@
 use std::io;
 
 use crate::Cause;
-use crate::directory::engine::Engine;
-use crate::directory::volume::Volume;
+use crate::directory::engine::DirectoryLogEngine;
+use crate::directory::volume::LogFileSystem;
 
 /// Returns the log's format version, which is at most `latest`.
 ///
@@ -12,11 +12,11 @@ use crate::directory::volume::Volume;
 ///
 /// The inner error is that of `create`.
 pub fn open_format<E>(
-    volume: &dyn Volume,
-    engine: Engine,
+    volume: &dyn LogFileSystem,
+    engine: DirectoryLogEngine,
     latest: u32,
     create: impl FnOnce() -> Result<(), E>,
-) -> Result<Result<u32, E>, OpenRefusal> {
+) -> Result<Result<u32, E>, OpenDirectoryError> {
     let names = volume.names()?;
     if !names.iter().any(|name| name == FORMAT) {
         let was_interrupted = names.iter().any(|name| name == UNFINISHED);
@@ -36,11 +36,11 @@ pub fn open_format<E>(
         |error: io::Error| io::Error::new(error.kind(), format!("the file `{FORMAT}` can't be read: {error}"));
     let record = volume.read(FORMAT, RECORD_BYTES_MAX).map_err(unreadable)?;
     if is_of_other_engine(engine, &record) {
-        return Err(OpenRefusal::Foreign);
+        return Err(OpenDirectoryError::Foreign);
     }
     let found = version(engine, &record).ok_or_else(|| without_record(&names, "is empty or garbled"))?;
     if latest < found {
-        return Err(OpenRefusal::Newer { found });
+        return Err(OpenDirectoryError::Newer { found });
     }
     // Sync at every start, since the process that renamed the file may have been killed before this sync.
     volume.sync()?;
@@ -48,16 +48,16 @@ pub fn open_format<E>(
 }
 
 /// The error for a directory that contains the files `names`, but no engine's version record.
-fn without_record(names: &[String], defect: &str) -> OpenRefusal {
-    if names.iter().any(|name| Engine::is_log_file(name)) {
-        OpenRefusal::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
+fn without_record(names: &[String], defect: &str) -> OpenDirectoryError {
+    if names.iter().any(|name| DirectoryLogEngine::is_log_file(name)) {
+        OpenDirectoryError::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
     } else {
-        OpenRefusal::Foreign
+        OpenDirectoryError::Foreign
     }
 }
 
 /// Raises the format version durably. From then on, releases that don't know it refuse the log.
-pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Result<()> {
+pub fn raise_format(volume: &dyn LogFileSystem, engine: DirectoryLogEngine, version: u32) -> io::Result<()> {
     // The temporary name isn't `UNFINISHED`: if that file were left over, a log that has lost `FORMAT` would be created
     // again.
     volume.create(RAISED, record(engine, version).as_bytes())?;
@@ -68,7 +68,7 @@ pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Re
 /// Why a directory wasn't opened. Each engine has its own public error, which says what to do.
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
-pub enum OpenRefusal {
+pub enum OpenDirectoryError {
     /// The log is open already.
     Locked,
     /// The directory holds the log of another engine, or something else.
@@ -84,25 +84,27 @@ pub enum OpenRefusal {
     Io(io::Error),
 }
 
-impl From<io::Error> for OpenRefusal {
+impl From<io::Error> for OpenDirectoryError {
     fn from(error: io::Error) -> Self {
         Self::Io(error)
     }
 }
 
-fn record(engine: Engine, version: u32) -> String {
+fn record(engine: DirectoryLogEngine, version: u32) -> String {
     format!("{}{version}\n", engine.prefix())
 }
 
 /// Whether another engine of this project wrote the record. A record that no engine recognizes counts as damaged
 /// instead.
-pub(crate) fn is_of_other_engine(engine: Engine, record: &[u8]) -> bool {
+pub(crate) fn is_of_other_engine(engine: DirectoryLogEngine, record: &[u8]) -> bool {
     let is_of = |other| other != engine && version(other, record).is_some();
-    record.starts_with(Engine::ROCKSDB_RECORD_START) || is_of(Engine::File) || is_of(Engine::Redb)
+    record.starts_with(DirectoryLogEngine::ROCKSDB_RECORD_START)
+        || is_of(DirectoryLogEngine::File)
+        || is_of(DirectoryLogEngine::Redb)
 }
 
 /// The version in a record, if it is one of `engine`.
-fn version(engine: Engine, record: &[u8]) -> Option<u32> {
+fn version(engine: DirectoryLogEngine, record: &[u8]) -> Option<u32> {
     str::from_utf8(record).ok()?.trim_end().strip_prefix(engine.prefix())?.parse().ok().filter(|version| *version != 0)
 }
 

@@ -4,10 +4,10 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice, Read, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_platform::{DataPath, FileExt, LockFile, open_lock_file, sync_directory};
+use blockraft_platform::{DataPathGuard, FileExt, LockFile, open_lock_file, sync_directory};
 
-use crate::directory::format::{LOCK, OpenRefusal};
-use crate::directory::volume::{Volume, VolumeFile};
+use crate::directory::format::{LOCK, OpenDirectoryError};
+use crate::directory::volume::{LogFileHandle, LogFileSystem};
 
 /// A log's directory. Dropping it releases the lock.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ pub struct Directory {
     /// Only on Unix, where `lock` is the directory itself.
     lock_file: Option<LockFile>,
     lock: File,
-    _data: DataPath,
+    _data: DataPathGuard,
     path: PathBuf,
     reconcile: ReconcileFn,
 }
@@ -26,16 +26,16 @@ pub type ReconcileFn = fn(&File) -> io::Result<()>;
 
 impl Directory {
     /// Creates the directory if it is missing, and locks it without waiting.
-    pub fn lock(path: &Path, reconcile: ReconcileFn) -> Result<Self, OpenRefusal> {
+    pub fn lock(path: &Path, reconcile: ReconcileFn) -> Result<Self, OpenDirectoryError> {
         fs::create_dir_all(path)?;
         let lock = if cfg!(windows) { open_lock_file(&path.join(LOCK))? } else { File::open(path)? };
         let refusal = |error| match error {
-            TryLockError::WouldBlock => OpenRefusal::Locked,
+            TryLockError::WouldBlock => OpenDirectoryError::Locked,
             TryLockError::Error(error) => error.into(),
         };
         lock.try_lock().map_err(refusal)?;
         let mut directory =
-            Self { lock_file: None, lock, _data: DataPath::mark(path)?, path: path::absolute(path)?, reconcile };
+            Self { lock_file: None, lock, _data: DataPathGuard::mark(path)?, path: path::absolute(path)?, reconcile };
         if cfg!(unix) {
             directory.lock_file = LockFile::exclusive(&path.join(LOCK)).map_err(refusal)?;
         }
@@ -54,12 +54,12 @@ impl Drop for Directory {
     }
 }
 
-impl Volume for Directory {
+impl LogFileSystem for Directory {
     fn names(&self) -> io::Result<Vec<String>> {
         names(&self.path)
     }
 
-    fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFileHandle>> {
         let file = File::options().read(true).write(true).open(self.path.join(name))?;
         Ok(Box::new(OpenFile { file, reconcile: self.reconcile }))
     }
@@ -99,7 +99,7 @@ struct OpenFile {
     reconcile: ReconcileFn,
 }
 
-impl VolumeFile for OpenFile {
+impl LogFileHandle for OpenFile {
     fn length(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
     }

@@ -9,18 +9,18 @@ use std::io;
 use std::path::Path;
 
 use blockraft_platform::sync_directory;
-use blockraft_types::{GroupId, PersistNumber, PersistTicket};
+use blockraft_types::{GroupId, PersistBatchNumber, PersistTicket};
 use thiserror::Error;
 
-use crate::directory::engine::Engine;
+use crate::directory::engine::DirectoryLogEngine;
 use crate::directory::format::{FORMAT, LOCK, is_of_other_engine};
 use crate::directory::locked::names;
-use crate::{Batch, Cause, LogStore};
+use crate::{Cause, LogStore, LogWriteBatch};
 
 /// Opens the log at `path` with `open`. If it belongs to another engine, migrates it first, reading it with `open_old`.
 pub fn open_or_migrate<Old: LogStore, New: LogStore>(
     path: &Path,
-    engine: Engine,
+    engine: DirectoryLogEngine,
     open: impl Fn(&Path) -> Result<New, Cause>,
     open_old: impl FnOnce(&Path) -> Result<Old, Cause>,
 ) -> Result<New, Cause> {
@@ -43,7 +43,7 @@ pub fn open_or_migrate<Old: LogStore, New: LogStore>(
 /// Whether one of this project's engines has the directory open.
 fn is_locked(path: &Path) -> io::Result<bool> {
     let shared = if cfg!(windows) { path.join(LOCK) } else { path.to_owned() };
-    for lock in [shared, path.join(Engine::ROCKSDB_LOCK)] {
+    for lock in [shared, path.join(DirectoryLogEngine::ROCKSDB_LOCK)] {
         let Some(file) = if_found(File::open(lock))? else { continue };
         match file.try_lock_shared() {
             Ok(()) => file.unlock()?,
@@ -57,7 +57,7 @@ fn is_locked(path: &Path) -> io::Result<bool> {
 fn migrate<New: LogStore>(
     old: &dyn LogStore,
     path: &Path,
-    engine: Engine,
+    engine: DirectoryLogEngine,
     open: impl Fn(&Path) -> Result<New, Cause>,
 ) -> Result<(), Cause> {
     // The old engine may have changed the log since an interrupted attempt.
@@ -88,8 +88,8 @@ fn copy(old: &dyn LogStore, new: &mut dyn LogStore, group: GroupId) -> Result<()
     for number in 1.. {
         let entries = reader.entries(group, copied.next(), state.last.position.index, BATCH_BYTES)?;
         let last = entries.last().map(|entry| entry.head.position.index);
-        let ticket = PersistTicket::new(group, PersistNumber(number));
-        new.persist(vec![Batch { ticket, hard_state: Some(state.hard_state), truncate_from: None, entries }])?;
+        let ticket = PersistTicket::new(group, PersistBatchNumber(number));
+        new.persist(vec![LogWriteBatch { ticket, hard_state: Some(state.hard_state), truncate_from: None, entries }])?;
         let Some(last) = last else { break };
         copied = last;
     }

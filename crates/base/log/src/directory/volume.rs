@@ -4,12 +4,12 @@ use std::fmt::Debug;
 use std::io::{self, IoSlice};
 
 /// The files in one directory. Creating, renaming or removing a file is durable only after [`sync`](Self::sync).
-pub trait Volume: Debug + Send + Sync {
+pub trait LogFileSystem: Debug + Send + Sync {
     /// The names of all files and subdirectories.
     fn names(&self) -> io::Result<Vec<String>>;
 
     /// Opens an existing file for reading and writing.
-    fn open(&self, name: &str) -> io::Result<Box<dyn VolumeFile>>;
+    fn open(&self, name: &str) -> io::Result<Box<dyn LogFileHandle>>;
 
     /// Reads the first `bytes_max` bytes of a file, or all of a shorter one. Needs no write permission.
     fn read(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>>;
@@ -28,7 +28,7 @@ pub trait Volume: Debug + Send + Sync {
 }
 
 /// An open file. One thread at a time may change it, while any number of threads read.
-pub trait VolumeFile: Debug + Send + Sync {
+pub trait LogFileHandle: Debug + Send + Sync {
     /// The length in bytes.
     fn length(&self) -> io::Result<u64>;
 

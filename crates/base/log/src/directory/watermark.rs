@@ -4,30 +4,30 @@ use std::io::{self, IoSlice};
 
 use blockraft_types::BodyDigest;
 
-use crate::directory::engine::Engine;
-use crate::directory::format::OpenRefusal;
-use crate::directory::volume::{Volume, VolumeFile};
+use crate::directory::engine::DirectoryLogEngine;
+use crate::directory::format::OpenDirectoryError;
+use crate::directory::volume::{LogFileHandle, LogFileSystem};
 
 /// A lower limit for the number of writes in a log. Without it, a damaged last write would look like a torn one.
 ///
 /// The file holds the number (8 bytes, little-endian) and its digest, within one sector.
 #[derive(Debug)]
-pub struct Watermark {
-    file: Box<dyn VolumeFile>,
+pub struct WriteCountWatermark {
+    file: Box<dyn LogFileHandle>,
     writes: u64,
 }
 
-impl Watermark {
+impl WriteCountWatermark {
     /// Creates the watermark of a new log.
-    pub fn create(volume: &dyn Volume, engine: Engine) -> io::Result<()> {
+    pub fn create(volume: &dyn LogFileSystem, engine: DirectoryLogEngine) -> io::Result<()> {
         volume.create(engine.watermark(), &encode(0))
     }
 
     /// Reads the watermark. Call [`confirm`](Self::confirm) before changing the log.
-    pub fn open(volume: &dyn Volume, engine: Engine) -> Result<Self, OpenRefusal> {
+    pub fn open(volume: &dyn LogFileSystem, engine: DirectoryLogEngine) -> Result<Self, OpenDirectoryError> {
         let refusal = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof => {
-                OpenRefusal::Damaged("the watermark is missing or too short".into())
+                OpenDirectoryError::Damaged("the watermark is missing or too short".into())
             }
             _ => error.into(),
         };
@@ -35,25 +35,25 @@ impl Watermark {
         let mut bytes = encode(0);
         file.read_at(&mut bytes, 0).map_err(refusal)?;
         let writes = bytes.first_chunk().copied().map(u64::from_le_bytes).filter(|writes| encode(*writes) == bytes);
-        Ok(Self { file, writes: writes.ok_or_else(|| OpenRefusal::Damaged("the watermark is corrupt".into()))? })
+        Ok(Self { file, writes: writes.ok_or_else(|| OpenDirectoryError::Damaged("the watermark is corrupt".into()))? })
     }
 
     /// Refuses a log that has fewer writes than were acknowledged. All `found` writes must be durable.
-    pub fn confirm(&mut self, found: u64) -> Result<(), OpenRefusal> {
+    pub fn confirm(&mut self, found: u64) -> Result<(), OpenDirectoryError> {
         if found < self.writes {
             let loss = format!("{} transactions were acknowledged, but the log has only {found}", self.writes);
-            return Err(OpenRefusal::Damaged(loss.into()));
+            return Err(OpenDirectoryError::Damaged(loss.into()));
         }
         // The member will rely on every write that it finds, acknowledged or not.
-        self.raise(found, SyncUrgency::Now)?;
+        self.raise(found, WatermarkSyncMode::Now)?;
         Ok(())
     }
 
     /// Records that the log holds `writes` durable writes. Call it before each receipt. Returns the number of syncs.
-    pub fn raise(&mut self, writes: u64, urgency: SyncUrgency) -> io::Result<u64> {
+    pub fn raise(&mut self, writes: u64, urgency: WatermarkSyncMode) -> io::Result<u64> {
         self.file.write_at(&mut [IoSlice::new(&encode(writes))], 0)?;
         self.writes = writes;
-        if urgency == SyncUrgency::MayLag && !writes.is_multiple_of(LAG_MAX) {
+        if urgency == WatermarkSyncMode::MayLag && !writes.is_multiple_of(LAG_MAX) {
             return Ok(0);
         }
         self.file.sync().map(|()| 1)
@@ -63,7 +63,7 @@ impl Watermark {
 /// When a raised watermark must be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
-pub enum SyncUrgency {
+pub enum WatermarkSyncMode {
     /// Before the receipt. This is needed for each new group, term or vote.
     Now,
     /// Within 32 writes.

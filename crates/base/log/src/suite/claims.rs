@@ -1,12 +1,12 @@
 //! The checks of the interface's requirements ("claims"), one function each.
 
-use blockraft_types::{EntryKind, HardState, LogIndex, LostTail, NodeId, PersistNumber, Position, Term};
+use blockraft_types::{EntryKind, HardState, LogIndex, LostLogTail, NodeId, PersistBatchNumber, Position, Term};
 
-use super::directory::{Directory, PowerCut, TailLoss};
+use super::directory::{Directory, PowerCutOutcome, TailLossSupport};
 use super::model_log::{ModelLog, ok, same};
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::reader::ReadError;
-use crate::state::{Anchor, InvalidChange};
+use crate::state::{Anchor, InvalidLogChange};
 use crate::store::{CompactError, CreateGroupError, PersistError, ResetError};
 
 type ClaimCheck = fn(&dyn Directory) -> Result<(), String>;
@@ -118,7 +118,7 @@ fn every_batch_gets_its_receipt_in_order(directory: &dyn Directory) -> Result<()
     let batches = vec![filled(&mut two, 1), filled(&mut one, 1), filled(&mut two, 2), filled(&mut two, 1)];
     let receipts = ok("persist", store.persist(batches))?;
     let seen: Vec<_> = receipts.iter().map(|receipt| (receipt.group(), receipt.number())).collect();
-    let number = PersistNumber;
+    let number = PersistBatchNumber;
     let expected = vec![(two.group, number(1)), (one.group, number(1)), (two.group, number(2)), (two.group, number(3))];
     same("the receipts", &seen, &expected)?;
     one.check(store.as_ref())?;
@@ -432,7 +432,7 @@ fn what_has_a_receipt_survives_a_power_cut(directory: &dyn Directory) -> Result<
             model.compacted(1);
         }
         drop(store);
-        if directory.cut_power() == PowerCut::Impossible {
+        if directory.cut_power() == PowerCutOutcome::Impossible {
             return Ok(());
         }
         store = directory.open();
@@ -461,11 +461,11 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     model.persist(store.as_mut(), batch)?;
     model.fill(store.as_mut(), 7, 5)?;
     drop(store);
-    if directory.lose_tail() == TailLoss::Impossible {
+    if directory.lose_tail() == TailLossSupport::Impossible {
         return Ok(());
     }
     left.hard_state = model.hard_state;
-    left.lost_tail = Some(LostTail { term: Term(7), index: LogIndex(10) });
+    left.lost_tail = Some(LostLogTail { term: Term(7), index: LogIndex(10) });
 
     // The loss is still reported after another restart, and after any number of entries from terms that the member had
     // already seen.
@@ -499,7 +499,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     let mut store = directory.open();
     let index = later.last().position.index;
     later.entries.truncate(later.entries.len() - 2);
-    later.lost_tail = Some(LostTail { term: Term(8), index });
+    later.lost_tail = Some(LostLogTail { term: Term(8), index });
     later.check(store.as_ref())?;
     ok("reset", store.reset(later.group, elsewhere()))?;
     later.reset(elsewhere());
@@ -510,7 +510,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
 }
 
 /// A batch with `count` more commands of the model's last term.
-fn filled(model: &mut ModelLog, count: u64) -> Batch {
+fn filled(model: &mut ModelLog, count: u64) -> LogWriteBatch {
     let mut batch = model.batch();
     let term = model.last().position.term.0.max(1);
     for _ in 0..count {
@@ -528,11 +528,11 @@ fn elsewhere() -> Anchor {
 fn refused<T: std::fmt::Debug>(what: &str, verdict: Result<T, PersistError>, expected: &str) -> Result<(), String> {
     let name = match &verdict {
         Err(PersistError::Misfit { source, .. }) => match source {
-            InvalidChange::HardStateRegressed { .. } => "HardState",
-            InvalidChange::TruncatesCompacted { .. } => "TruncatesCompacted",
-            InvalidChange::OutOfOrder { .. } => "OutOfOrder",
-            InvalidChange::BreaksChain { .. } => "BreaksChain",
-            InvalidChange::ForeignBody { .. } => "ForeignBody",
+            InvalidLogChange::HardStateRegressed { .. } => "HardState",
+            InvalidLogChange::TruncatesCompacted { .. } => "TruncatesCompacted",
+            InvalidLogChange::OutOfOrder { .. } => "OutOfOrder",
+            InvalidLogChange::BreaksChain { .. } => "BreaksChain",
+            InvalidLogChange::ForeignBody { .. } => "ForeignBody",
         },
         _ => "none",
     };

@@ -10,8 +10,8 @@ pub trait Directory {
     fn open(&self) -> Box<dyn LogStore>;
 
     /// Cuts the power while no store is open: data that isn't durable is lost.
-    fn cut_power(&self) -> PowerCut {
-        PowerCut::Impossible
+    fn cut_power(&self) -> PowerCutOutcome {
+        PowerCutOutcome::Impossible
     }
 
     /// Remembers the data on the disk, while no store is open.
@@ -21,14 +21,14 @@ pub trait Directory {
     /// while no store is open.
     ///
     /// Data that a store keeps beside the entries, in order to notice such a loss, stays as it is.
-    fn lose_tail(&self) -> TailLoss {
-        TailLoss::Impossible
+    fn lose_tail(&self) -> TailLossSupport {
+        TailLossSupport::Impossible
     }
 }
 
 /// Whether a directory can simulate the loss of a log's last entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TailLoss {
+pub enum TailLossSupport {
     /// The last entries were lost.
     Done,
     /// The loss can't be simulated, so the suite doesn't check how the store reports one.
@@ -37,7 +37,7 @@ pub enum TailLoss {
 
 /// Whether the power could be cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PowerCut {
+pub enum PowerCutOutcome {
     /// The power was cut.
     Done,
     /// The power can't be cut: durability is checked only by opening the store again.

@@ -3,11 +3,11 @@
 use std::fmt::Debug;
 
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, LostTail,
-    Membership, NodeId, PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, LostLogTail,
+    Membership, NodeId, PersistBatchNumber, PersistTicket, Position, Term,
 };
 
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::reader::{ENTRY_OVERHEAD_BYTES, ReadError};
 use crate::state::{Anchor, LogState};
 use crate::store::LogStore;
@@ -19,7 +19,7 @@ pub(super) struct ModelLog {
     pub(super) hard_state: HardState,
     pub(super) anchor: Anchor,
     pub(super) entries: Vec<Entry>,
-    pub(super) lost_tail: Option<LostTail>,
+    pub(super) lost_tail: Option<LostLogTail>,
     number: u64,
 }
 
@@ -45,31 +45,31 @@ impl ModelLog {
         Ok(model)
     }
 
-    pub(super) fn batch(&mut self) -> Batch {
+    pub(super) fn batch(&mut self) -> LogWriteBatch {
         self.number += 1;
-        Batch::new(PersistTicket::new(self.group, PersistNumber(self.number)))
+        LogWriteBatch::new(PersistTicket::new(self.group, PersistBatchNumber(self.number)))
     }
 
-    pub(super) fn vote(&mut self, batch: &mut Batch, term: u64, voted_for: Option<u64>) {
+    pub(super) fn vote(&mut self, batch: &mut LogWriteBatch, term: u64, voted_for: Option<u64>) {
         self.hard_state = HardState { term: Term(term), voted_for: voted_for.map(NodeId) };
         batch.hard_state = Some(self.hard_state);
     }
 
-    pub(super) fn truncate(&mut self, batch: &mut Batch, from: u64) {
+    pub(super) fn truncate(&mut self, batch: &mut LogWriteBatch, from: u64) {
         self.entries.retain(|entry| entry.head.position.index < LogIndex(from));
         batch.truncate_from = Some(LogIndex(from));
     }
 
-    pub(super) fn append(&mut self, batch: &mut Batch, term: u64, body: &[u8]) {
+    pub(super) fn append(&mut self, batch: &mut LogWriteBatch, term: u64, body: &[u8]) {
         self.append_kind(batch, term, EntryKind::Command, body);
     }
 
-    pub(super) fn append_membership(&mut self, batch: &mut Batch, term: u64, voters: u64) {
+    pub(super) fn append_membership(&mut self, batch: &mut LogWriteBatch, term: u64, voters: u64) {
         let voters = (1..=voters).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
         self.append_kind(batch, term, EntryKind::Membership(Box::new(Membership::of_voters(voters))), b"");
     }
 
-    fn append_kind(&mut self, batch: &mut Batch, term: u64, kind: EntryKind, body: &[u8]) {
+    fn append_kind(&mut self, batch: &mut LogWriteBatch, term: u64, kind: EntryKind, body: &[u8]) {
         let entry = self.next_entry(term, kind, body);
         batch.entries.push(entry.clone());
         self.entries.push(entry);
@@ -79,7 +79,7 @@ impl ModelLog {
     pub(super) fn next_entry(&self, term: u64, kind: EntryKind, body: &[u8]) -> Entry {
         let last = self.last();
         let position = Position { term: Term(term), index: last.position.index.next() };
-        let head = EntryHead::chained(last.chain, position, kind, body.len() as u32, BodyDigest::of(body));
+        let head = EntryMetadata::chained(last.chain, position, kind, body.len() as u32, BodyDigest::of(body));
         Entry { head, body: body.to_vec().into() }
     }
 
@@ -92,7 +92,7 @@ impl ModelLog {
         self.persist(store, batch)
     }
 
-    pub(super) fn persist(&self, store: &mut dyn LogStore, batch: Batch) -> Result<(), String> {
+    pub(super) fn persist(&self, store: &mut dyn LogStore, batch: LogWriteBatch) -> Result<(), String> {
         ok("persist", store.persist(vec![batch])).map(drop)
     }
 

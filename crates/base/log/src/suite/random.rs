@@ -2,9 +2,9 @@
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use super::directory::{Directory, PowerCut};
+use super::directory::{Directory, PowerCutOutcome};
 use super::model_log::{ModelLog, ok, same};
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::rng::SeededRng;
 use crate::state::Anchor;
 use crate::store::LogStore;
@@ -33,7 +33,7 @@ fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
             1 => {
                 drop(store);
                 // Without a power cut, the store is just opened once more.
-                let (PowerCut::Done | PowerCut::Impossible) = directory.cut_power();
+                let (PowerCutOutcome::Done | PowerCutOutcome::Impossible) = directory.cut_power();
                 store = directory.open();
             }
             2 | 3 => compact(&mut authors[chosen], &mut rng, store.as_mut())?,
@@ -61,7 +61,7 @@ fn persist(authors: &mut [ModelLog], rng: &mut SeededRng, store: &mut dyn LogSto
     same("the receipts", &receipts, &tickets)
 }
 
-fn random_batch(model: &mut ModelLog, rng: &mut SeededRng) -> Batch {
+fn random_batch(model: &mut ModelLog, rng: &mut SeededRng) -> LogWriteBatch {
     let mut batch = model.batch();
     if rng.one_in(3) {
         let current = model.hard_state;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use blockraft_types::{Entry, GroupId, LogIndex, PersistNumber, PersistReceipt, PersistTicket};
+use blockraft_types::{Entry, GroupId, LogIndex, PersistBatchNumber, PersistReceipt, PersistTicket};
 
-use crate::batch::Batch;
+use crate::batch::LogWriteBatch;
 use crate::memory::MemoryLog;
 use crate::reader::{LogReader, ReadError};
-use crate::state::{Anchor, InvalidChange, LogState};
+use crate::state::{Anchor, InvalidLogChange, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Broken {
         Self { inner, bug }
     }
 
-    fn one_by_one(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn one_by_one(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         let mut receipts = Vec::new();
         for batch in batches {
             receipts.extend(self.inner.persist(vec![batch])?);
@@ -60,7 +60,7 @@ impl Broken {
 }
 
 /// A correct store makes no tickets; a broken store that drops a batch must, to hide the loss.
-fn forged(batch: &Batch) -> PersistReceipt {
+fn forged(batch: &LogWriteBatch) -> PersistReceipt {
     PersistTicket::new(batch.group(), batch.ticket.number()).redeem()
 }
 
@@ -86,7 +86,7 @@ impl LogStore for Broken {
         Ok(state)
     }
 
-    fn persist(&mut self, mut batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
+    fn persist(&mut self, mut batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError> {
         match self.bug {
             Bug::ForgetsTruncation => {
                 for batch in &mut batches {
@@ -130,8 +130,8 @@ impl LogStore for Broken {
                 let verdict = self.inner.persist(batches);
                 if matches!(verdict, Err(PersistError::Misfit { .. })) {
                     for (group, hard_state) in alone {
-                        let ticket = PersistTicket::new(group, PersistNumber(0));
-                        let batch = Batch { hard_state, ..Batch::new(ticket) };
+                        let ticket = PersistTicket::new(group, PersistBatchNumber(0));
+                        let batch = LogWriteBatch { hard_state, ..LogWriteBatch::new(ticket) };
                         // The outcome is ignored: the bug is that part of a refused batch is written.
                         let _ = self.inner.persist(vec![batch]);
                     }
@@ -141,7 +141,9 @@ impl LogStore for Broken {
             Bug::TakesAnyHardState => {
                 let receipts: Vec<_> = batches.iter().map(forged).collect();
                 match self.inner.persist(batches) {
-                    Err(PersistError::Misfit { source: InvalidChange::HardStateRegressed { .. }, .. }) => Ok(receipts),
+                    Err(PersistError::Misfit { source: InvalidLogChange::HardStateRegressed { .. }, .. }) => {
+                        Ok(receipts)
+                    }
                     other => other,
                 }
             }

@@ -4,11 +4,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use blockraft_types::{
-    ChainDigest, GroupId, HardState, LogIndex, NodeId, PersistNumber, PersistTicket, Position, Term,
+    ChainDigest, GroupId, HardState, LogIndex, NodeId, PersistBatchNumber, PersistTicket, Position, Term,
 };
 
-use crate::batch::Batch;
-use crate::faulty::{FailingWrite, FaultyLog, LogFaults, PersistedPart};
+use crate::batch::LogWriteBatch;
+use crate::faulty::{FailingWrite, FaultyLog, LogFaults, PersistedWritePart};
 use crate::memory::MemoryDisk;
 use crate::reader::ReadError;
 use crate::state::Anchor;
@@ -17,9 +17,9 @@ use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistE
 const GROUP: GroupId = GroupId(1);
 const BIRTH: Anchor = Anchor { position: Position::ZERO, chain: ChainDigest::from_bytes([1; 16]) };
 
-fn vote(term: u64) -> Batch {
+fn vote(term: u64) -> LogWriteBatch {
     let hard_state = Some(HardState { term: Term(term), voted_for: Some(NodeId(1)) });
-    Batch { hard_state, ..Batch::new(PersistTicket::new(GROUP, PersistNumber(term))) }
+    LogWriteBatch { hard_state, ..LogWriteBatch::new(PersistTicket::new(GROUP, PersistBatchNumber(term))) }
 }
 
 fn term_on(disk: &MemoryDisk) -> Term {
@@ -28,7 +28,7 @@ fn term_on(disk: &MemoryDisk) -> Term {
 
 #[test]
 fn after_a_failed_write_every_call_says_poisoned() {
-    for (reached, term) in [(PersistedPart::Nothing, 1), (PersistedPart::Everything, 2)] {
+    for (reached, term) in [(PersistedWritePart::Nothing, 1), (PersistedWritePart::Everything, 2)] {
         let disk = MemoryDisk::new();
         let faults = LogFaults::none();
         let mut log = FaultyLog::new(disk.open(), faults.clone());

@@ -9,14 +9,14 @@ pub trait Directory {
     fn open(&self) -> Box<dyn Table>;
 
     /// Simulates a power cut while no table is open: data not yet durable may be lost.
-    fn cut_power(&self) -> PowerCut {
-        PowerCut::Impossible
+    fn cut_power(&self) -> PowerCutSupport {
+        PowerCutSupport::Impossible
     }
 }
 
 /// Whether a directory can simulate a power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PowerCut {
+pub enum PowerCutSupport {
     /// The power was cut.
     Done,
     /// Power cuts are not supported: durability is checked only by reopening.

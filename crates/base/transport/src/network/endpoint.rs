@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
-use crate::bulk_inbox::{BulkInbox, BulkSlot};
+use crate::bulk_inbox::{BulkBudgetReservation, BulkInbox};
 use crate::inbox::Inbox;
 use crate::network::state::{BulkRoute, EndpointId, EndpointReceivers, SharedNetworkState};
 use crate::peer::Peer;
@@ -122,7 +122,7 @@ impl<'a> InFlightTransfer<'a> {
     }
 
     /// Waits for buffer space at the receiver; `None` if the link ends first.
-    async fn land(&self, bytes: usize) -> Option<BulkSlot> {
+    async fn land(&self, bytes: usize) -> Option<BulkBudgetReservation> {
         self.route.ended.run_until_cancelled(self.route.budget.admit(bytes)).await
     }
 }

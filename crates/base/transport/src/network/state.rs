@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::address::PeerAddress;
 use crate::bulk_inbox::{BulkBudget, BulkInbox};
-use crate::inbox::{FrameSender, Inbox, OfferError};
+use crate::inbox::{FrameOfferError, FrameSender, Inbox};
 use crate::peer::Peer;
 use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::send::SendError;
@@ -59,7 +59,7 @@ struct AttachedEndpoint {
     peer: Peer,
     receivers: Arc<EndpointReceivers>,
     policy: Option<Arc<dyn IdentityPolicy>>,
-    ports: BTreeMap<NodeId, PeerPort>,
+    ports: BTreeMap<NodeId, EndpointPeerState>,
     /// The peers that refused the last dial because this node was removed. The network has no clock, so each send dials
     /// them again.
     removed_by: BTreeSet<NodeId>,
@@ -67,7 +67,7 @@ struct AttachedEndpoint {
 
 /// The state of an endpoint for a single peer.
 #[derive(Debug, Default)]
-struct PeerPort {
+struct EndpointPeerState {
     address: Option<PeerAddress>,
     link: Option<LinkSender>,
     frames_sent: u64,
@@ -168,8 +168,8 @@ impl NetworkState {
             None => Err(SendError::NotConnected { peer: target }),
             Some(_) if cut => Ok(()),
             Some(link) => link.sender.offer(frame).map_err(|error| match error {
-                OfferError::Full => SendError::QueueFull { peer: target },
-                OfferError::Ended(_) => SendError::NotConnected { peer: target },
+                FrameOfferError::Full => SendError::QueueFull { peer: target },
+                FrameOfferError::Ended(_) => SendError::NotConnected { peer: target },
             }),
         };
         match sent {

@@ -6,7 +6,7 @@ use blockraft_types::{BootNonce, Incarnation, NodeId};
 
 use crate::network::Network;
 use crate::peer::Peer;
-use crate::suite::{Fixture, Started};
+use crate::suite::{Fixture, StartedTransport};
 use crate::transport::{Incoming, Transport};
 
 fn peer(id: u64, boot: u64) -> Peer {
@@ -47,11 +47,11 @@ struct InProcess(Network);
 
 #[async_trait]
 impl Fixture for InProcess {
-    async fn start(&self, peer: Peer) -> Started {
-        Started { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
+    async fn start(&self, peer: Peer) -> StartedTransport {
+        StartedTransport { transport: Arc::new(self.0.endpoint(peer)), address: self.0.address() }
     }
 
-    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<StartedTransport> {
         Some(self.start(peer).await)
     }
 

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use blockraft_types::{BootNonce, Incarnation, NodeId};
 use parking_lot::Mutex;
 
-use crate::faulty::{Faults, Faulty};
+use crate::faulty::{FaultyTransport, TransportFaultRates};
 use crate::network::Network;
 use crate::opener::{Binding, TransportOpener};
 use crate::peer::Peer;
@@ -31,8 +31,8 @@ fn peer(id: u8) -> Peer {
     Peer { node: NodeId(id.into()), incarnation: Incarnation::from_bytes([id; 16]), boot: BootNonce(1) }
 }
 
-fn wrapped(network: Network, faults: Faults) -> impl TransportOpener {
-    move |binding: Binding| async move { Ok(Arc::new(Faulty::new(network.open(binding).await?, faults, 7))) }
+fn wrapped(network: Network, faults: TransportFaultRates) -> impl TransportOpener {
+    move |binding: Binding| async move { Ok(Arc::new(FaultyTransport::new(network.open(binding).await?, faults, 7))) }
 }
 
 #[tokio::test]
@@ -42,7 +42,7 @@ async fn a_network_connects_two_endpoints_only_once_both_policies_admit() {
     let listener = Arc::new(Policy::default());
     let binding = |id, policy| Binding::new(peer(id), network.address(), Arc::<Policy>::clone(policy));
     let one = network.clone().open(binding(1, &dialler)).await.unwrap();
-    let two = wrapped(network.clone(), Faults::default()).open(binding(2, &listener)).await.unwrap();
+    let two = wrapped(network.clone(), TransportFaultRates::default()).open(binding(2, &listener)).await.unwrap();
     let unconnected = Err(SendError::NotConnected { peer: NodeId(2) });
 
     *listener.refuses.lock() = Some(IdentityRefusal::Removed);

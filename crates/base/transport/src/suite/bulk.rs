@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::bulk::{Bulk, BulkError};
 use crate::limits::{BULK_BODY_BYTES_MAX, BULK_HEADER_BYTES_MAX};
 use crate::peer::Peer;
-use crate::suite::fixture::{Fixture, Started};
+use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::suite::wait::{all, connected_pair, expect, peer, race, send, within};
 use crate::transport::Incoming;
 
@@ -159,7 +159,7 @@ pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back
 type BoxFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
 /// Sends twice the limit of unread bytes and counts the received bytes; returns only when all transfers were received.
-async fn flood(fixture: &impl Fixture, source: &Started, target: NodeId, received_bytes: &AtomicUsize) {
+async fn flood(fixture: &impl Fixture, source: &StartedTransport, target: NodeId, received_bytes: &AtomicUsize) {
     let transfers = 2 * fixture.bulk_unread_bytes_max() / (1 << 20);
     let mut tasks: Vec<BoxFuture<'_>> = Vec::new();
     for number in 0..transfers {
@@ -178,7 +178,7 @@ async fn flood(fixture: &impl Fixture, source: &Started, target: NodeId, receive
     all(tasks).await;
 }
 
-async fn recovers(fixture: &impl Fixture, receiver: &Started, sender: &Started) {
+async fn recovers(fixture: &impl Fixture, receiver: &StartedTransport, sender: &StartedTransport) {
     let tasks: [BoxFuture; 2] = [
         Box::pin(async {
             let send = async {
@@ -197,7 +197,7 @@ const fn receiver_id() -> NodeId {
     NodeId(1)
 }
 
-async fn next_bulk(fixture: &impl Fixture, at: &Started) -> (Peer, Bulk) {
+async fn next_bulk(fixture: &impl Fixture, at: &StartedTransport) -> (Peer, Bulk) {
     let transfer = within(fixture, "a transfer arrives", at.transport.receive_bulk()).await;
     transfer.expect("nobody closed this transport")
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::bulk::{Bulk, BulkError};
 use crate::peer::Peer;
 use crate::send::SendError;
-use crate::suite::fixture::{Fixture, Started};
+use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::suite::wait::{connected_pair, expect, next, peer, race, send, within};
 use crate::transport::Incoming;
 
@@ -54,7 +54,9 @@ pub async fn a_connection_that_the_peer_closes_is_dialled_again(fixture: &impl F
 ///
 /// Skipped unless the fixture implements [`Fixture::start_at_fixed_address`].
 pub async fn a_peer_that_restarts_at_the_same_address_is_dialled_again(fixture: &impl Fixture) {
-    let Some(Started { transport, address }) = fixture.start_at_fixed_address(peer(1, 1)).await else { return };
+    let Some(StartedTransport { transport, address }) = fixture.start_at_fixed_address(peer(1, 1)).await else {
+        return;
+    };
     let two = fixture.start(peer(2, 1)).await;
     two.transport.set_peer(NodeId(1), Some(address.clone()));
     expect(fixture, &two, Incoming::Connected(peer(1, 1))).await;
@@ -157,7 +159,7 @@ pub async fn closing_is_prompt_and_final(fixture: &impl Fixture) {
 }
 
 /// Waits until `two` has a working connection to `one` again. It keeps sending, since a transport may dial on demand.
-async fn expect_redial(fixture: &impl Fixture, one: &Started, two: &Started, expected: Peer) {
+async fn expect_redial(fixture: &impl Fixture, one: &StartedTransport, two: &StartedTransport, expected: Peer) {
     let sending = async {
         loop {
             let _maybe = two.transport.send(NodeId(1), "again?".into());
@@ -173,7 +175,7 @@ async fn expect_redial(fixture: &impl Fixture, one: &Started, two: &Started, exp
 }
 
 /// Sends from `two` to `one` until a frame arrives. Earlier events may only concern the node in `expected`.
-async fn exchange(fixture: &impl Fixture, one: &Started, two: &Started, expected: Peer) {
+async fn exchange(fixture: &impl Fixture, one: &StartedTransport, two: &StartedTransport, expected: Peer) {
     within(fixture, "a frame comes through", async {
         loop {
             let _maybe = two.transport.send(NodeId(1), "are you there?".into());
@@ -190,7 +192,7 @@ async fn exchange(fixture: &impl Fixture, one: &Started, two: &Started, expected
 }
 
 /// Whether sixty round trips, spread over at least 1.8 s, complete without a connection event at either end.
-async fn stays_connected(fixture: &impl Fixture, one: &Started, two: &Started, attempt: u32) -> bool {
+async fn stays_connected(fixture: &impl Fixture, one: &StartedTransport, two: &StartedTransport, attempt: u32) -> bool {
     for round in 0..60 {
         for (from, to) in [(one, NodeId(2)), (two, NodeId(1))] {
             let sent = Bytes::from(format!("attempt {attempt}, round {round}, to {to}"));
@@ -210,12 +212,12 @@ async fn stays_connected(fixture: &impl Fixture, one: &Started, two: &Started, a
     true
 }
 
-async fn next_of_either(one: &Started, two: &Started) -> Incoming {
+async fn next_of_either(one: &StartedTransport, two: &StartedTransport) -> Incoming {
     let mut at_two = None;
     let at_one = race(one.transport.receive(), async { at_two = two.transport.receive().await }).await;
     at_one.unwrap_or(at_two).expect("nobody closed these transports")
 }
 
-fn connected_peers(at: &Started) -> Vec<Peer> {
+fn connected_peers(at: &StartedTransport) -> Vec<Peer> {
     at.transport.peers().into_iter().filter_map(|status| status.connected).collect()
 }

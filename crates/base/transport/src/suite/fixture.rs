@@ -15,12 +15,12 @@ pub trait Fixture: Send + Sync {
     /// Starts the transport of `peer` on an unused address.
     ///
     /// The node may have a first transport already, closed or still running.
-    async fn start(&self, peer: Peer) -> Started;
+    async fn start(&self, peer: Peer) -> StartedTransport;
 
     /// Starts the transport of `peer` at the same address in every call. The previous one is closed by then.
     ///
     /// Only one check calls this method, to verify that failed dials are retried. The default skips that check.
-    async fn start_at_fixed_address(&self, _peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, _peer: Peer) -> Option<StartedTransport> {
         None
     }
 
@@ -35,7 +35,7 @@ pub trait Fixture: Send + Sync {
 
 /// A running transport.
 #[derive(Clone, Debug)]
-pub struct Started {
+pub struct StartedTransport {
     /// The transport.
     pub transport: Arc<dyn Transport>,
     /// The address for other nodes.

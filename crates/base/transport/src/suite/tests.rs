@@ -8,12 +8,12 @@ use async_trait::async_trait;
 use blockraft_types::NodeId;
 use tokio::net::TcpSocket;
 
-use crate::hooked::{Hooked, Hooks};
+use crate::hooked::{HookedTransport, TransportHooks};
 use crate::network::Network;
 use crate::network::endpoint::Endpoint;
 use crate::peer::Peer;
 use crate::suite::connection;
-use crate::suite::fixture::{Fixture, Started};
+use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::transport::{Incoming, Transport};
 
 #[path = "../../examples/tcp_transport.rs"]
@@ -36,15 +36,15 @@ impl OverTcp {
 
 #[async_trait]
 impl Fixture for OverTcp {
-    async fn start(&self, peer: Peer) -> Started {
+    async fn start(&self, peer: Peer) -> StartedTransport {
         let (transport, address) = tcp_transport::Tcp::start(peer, 0).await.expect("a port on loopback");
-        Started { transport, address }
+        StartedTransport { transport, address }
     }
 
-    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<StartedTransport> {
         let port = self.reserved.local_addr().unwrap().port();
         let (transport, address) = tcp_transport::Tcp::start(peer, port).await.unwrap();
-        Some(Started { transport, address })
+        Some(StartedTransport { transport, address })
     }
 
     #[expect(clippy::disallowed_methods, reason = "the suite has no clock of its own: its caller lends it one")]
@@ -85,11 +85,14 @@ struct DialsOnce<T>(T);
 
 #[async_trait]
 impl Fixture for DialsOnce<Network> {
-    async fn start(&self, peer: Peer) -> Started {
-        Started { transport: Arc::new(Hooked(DialsOnce(self.0.endpoint(peer)))), address: self.0.address() }
+    async fn start(&self, peer: Peer) -> StartedTransport {
+        StartedTransport {
+            transport: Arc::new(HookedTransport(DialsOnce(self.0.endpoint(peer)))),
+            address: self.0.address(),
+        }
     }
 
-    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<StartedTransport> {
         Some(self.start(peer).await)
     }
 
@@ -98,7 +101,7 @@ impl Fixture for DialsOnce<Network> {
     }
 }
 
-impl Hooks for DialsOnce<Endpoint> {
+impl TransportHooks for DialsOnce<Endpoint> {
     fn inner(&self) -> &dyn Transport {
         &self.0
     }
@@ -116,9 +119,9 @@ struct FlappingNetwork(Network);
 
 #[async_trait]
 impl Fixture for FlappingNetwork {
-    async fn start(&self, peer: Peer) -> Started {
+    async fn start(&self, peer: Peer) -> StartedTransport {
         let flapping = Flapping { inner: self.0.endpoint(peer), network: self.0.clone(), frames: AtomicU32::new(0) };
-        Started { transport: Arc::new(Hooked(flapping)), address: self.0.address() }
+        StartedTransport { transport: Arc::new(HookedTransport(flapping)), address: self.0.address() }
     }
 
     async fn sleep(&self, time: Duration) {
@@ -134,7 +137,7 @@ struct Flapping {
     frames: AtomicU32,
 }
 
-impl Hooks for Flapping {
+impl TransportHooks for Flapping {
     fn inner(&self) -> &dyn Transport {
         &self.inner
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::peer::Peer;
 use crate::send::SendError;
-use crate::suite::fixture::{Fixture, Started};
+use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::transport::Incoming;
 
 /// A peer for checks; the incarnation follows from the id.
@@ -19,7 +19,7 @@ pub(crate) fn peer(id: u64, boot: u64) -> Peer {
 }
 
 /// Starts peers 1 and 2, and lets 2 dial 1. Consumes the `Connected` event on both sides.
-pub(crate) async fn connected_pair(fixture: &impl Fixture) -> (Started, Started) {
+pub(crate) async fn connected_pair(fixture: &impl Fixture) -> (StartedTransport, StartedTransport) {
     let one = fixture.start(peer(1, 1)).await;
     let two = fixture.start(peer(2, 1)).await;
     two.transport.set_peer(NodeId(1), Some(one.address.clone()));
@@ -29,17 +29,17 @@ pub(crate) async fn connected_pair(fixture: &impl Fixture) -> (Started, Started)
 }
 
 /// Takes the next event or frame, which has to be `expected`.
-pub(crate) async fn expect(fixture: &impl Fixture, at: &Started, expected: Incoming) {
+pub(crate) async fn expect(fixture: &impl Fixture, at: &StartedTransport, expected: Incoming) {
     assert_eq!(next(fixture, at).await, expected);
 }
 
 /// The next event or frame.
-pub(crate) async fn next(fixture: &impl Fixture, at: &Started) -> Incoming {
+pub(crate) async fn next(fixture: &impl Fixture, at: &StartedTransport) -> Incoming {
     within(fixture, "something arrives", at.transport.receive()).await.expect("nobody closed this transport")
 }
 
 /// Sends a frame, giving a full queue time to drain.
-pub(crate) async fn send(fixture: &impl Fixture, from: &Started, to: NodeId, frame: Bytes) {
+pub(crate) async fn send(fixture: &impl Fixture, from: &StartedTransport, to: NodeId, frame: Bytes) {
     within(fixture, "the queue has capacity", async {
         while let Err(error) = from.transport.send(to, frame.clone()) {
             assert_eq!(error, SendError::QueueFull { peer: to });

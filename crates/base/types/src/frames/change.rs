@@ -13,7 +13,7 @@ use crate::{Incarnation, MembershipChange, NodeId};
 ///
 /// The order of the variants is part of the wire format and changes only with the version.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum WireChange {
+pub enum WireMembershipChange {
     AddLearner {
         node: NodeId,
         incarnation: Incarnation,
@@ -30,7 +30,7 @@ pub enum WireChange {
     Revert,
 }
 
-impl WireChange {
+impl WireMembershipChange {
     pub fn of(change: &MembershipChange) -> Self {
         match change {
             MembershipChange::AddLearner { node, incarnation, address } => {

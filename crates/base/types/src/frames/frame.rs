@@ -35,7 +35,7 @@ pub struct Frame {
 
 /// The first [`PRELUDE_BYTES`] of a frame, checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Prelude {
+pub struct FramePrelude {
     kind: FrameKind,
     header_bytes: u32,
     body_bytes: u32,
@@ -228,7 +228,7 @@ impl Frame {
     }
 }
 
-impl Prelude {
+impl FramePrelude {
     /// Reads and checks the first [`PRELUDE_BYTES`] of a frame, for readers of a stream.
     ///
     /// # Errors
@@ -337,7 +337,7 @@ pub fn kind(frame: &[u8]) -> Result<FrameKind, DecodeError> {
     let prelude = frame
         .first_chunk::<PRELUDE_BYTES>()
         .ok_or(DecodeError::Short { needed: PRELUDE_BYTES as u64, found: frame.len() as u64 })?;
-    Prelude::decode(*prelude).map(|prelude| prelude.kind())
+    FramePrelude::decode(*prelude).map(|prelude| prelude.kind())
 }
 
 /// The parts of a frame, with the header not yet read.
@@ -363,11 +363,11 @@ fn open_parts(expected: FrameKind, mut head: Bytes, tail: Bytes) -> Result<Frame
 }
 
 /// The prelude of a frame of `frame_bytes` bytes that begins with `head`.
-fn prelude_of(expected: FrameKind, head: &Bytes, frame_bytes: u64) -> Result<Prelude, DecodeError> {
+fn prelude_of(expected: FrameKind, head: &Bytes, frame_bytes: u64) -> Result<FramePrelude, DecodeError> {
     let Some(prelude) = head.first_chunk::<PRELUDE_BYTES>() else {
         return Err(DecodeError::Short { needed: PRELUDE_BYTES as u64, found: frame_bytes });
     };
-    let prelude = Prelude::decode(*prelude)?;
+    let prelude = FramePrelude::decode(*prelude)?;
     if prelude.kind != expected {
         return Err(DecodeError::WrongKind { expected, found: prelude.kind });
     }
@@ -401,7 +401,7 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
         return Err(EncodeError::TooLarge { kind, header_bytes, body_bytes });
     }
     // The limits are of type u32, so the lengths fit.
-    let prelude = Prelude { kind, header_bytes: header_bytes as u32, body_bytes: body_bytes as u32 };
+    let prelude = FramePrelude { kind, header_bytes: header_bytes as u32, body_bytes: body_bytes as u32 };
     for (slot, byte) in head.iter_mut().zip(prelude.encode()) {
         *slot = byte;
     }

@@ -24,7 +24,7 @@ impl<'de> HeaderReader<'de> {
 
     /// The next value.
     pub(crate) fn take<T: DeserializeOwned>(&mut self) -> Result<T, DeserializerError<UnexpectedEnd, Infallible>> {
-        let mut deserializer = postcard::Deserializer::from_flavor(UnsizedReader { rest: self.rest });
+        let mut deserializer = postcard::Deserializer::from_flavor(LengthHidingReader { rest: self.rest });
         let value = T::deserialize(&mut deserializer)?;
         self.rest = deserializer.finalize()?;
         Ok(value)
@@ -61,11 +61,11 @@ impl HeaderWriter {
 }
 
 /// A source of bytes that never reveals the number of bytes left.
-struct UnsizedReader<'de> {
+struct LengthHidingReader<'de> {
     rest: &'de [u8],
 }
 
-impl<'de> Flavor<'de> for UnsizedReader<'de> {
+impl<'de> Flavor<'de> for LengthHidingReader<'de> {
     type Remainder = &'de [u8];
     type PopError = UnexpectedEnd;
     type FinalizeError = Infallible;

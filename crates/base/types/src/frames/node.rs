@@ -3,7 +3,7 @@
 //! Nodes forward commands and membership changes to the leader, request read indexes, and ask peers for their own
 //! high-water mark: the term, vote and log index that they had reached before they restarted.
 //!
-//! Every request carries a [`RemoteTicket`], which the response repeats, so a late response to a request from an
+//! Every request carries a [`RemoteRequestId`], which the response repeats, so a late response to a request from an
 //! earlier boot matches nothing. A forwarded batch names the leader's term and is refused in any other. So a delayed
 //! batch can't be proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the
 //! state machine, and the codec doesn't read them.
@@ -13,16 +13,16 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::frames::change::WireChange;
+use crate::frames::change::WireMembershipChange;
 use crate::frames::frame::{self, DecodeError, EncodeError};
 use crate::frames::kind::FrameKind;
-use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
+use crate::{GroupId, LogIndex, MembershipChange, MembershipChangeRefusal, NodeId, Position, RemoteRequestId, Term};
 
 /// Any request or response between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeMessage {
     /// Commands for the leader to propose.
-    Forward(Forward),
+    Forward(ForwardRequest),
     /// The outcome of forwarded commands.
     ForwardReply(ForwardReply),
     /// A request for the index that a linearizable read must wait for.
@@ -30,7 +30,7 @@ pub enum NodeMessage {
     /// The response with the read index.
     ReadIndexReply(ReadIndexReply),
     /// A membership change for the leader to make.
-    ChangeMembers(ChangeMembers),
+    ChangeMembers(ChangeMembersRequest),
     /// The outcome of a membership change.
     ChangeMembersReply(ChangeMembersReply),
     /// A request for the requester's own high-water mark, as the peer has seen it.
@@ -41,24 +41,24 @@ pub enum NodeMessage {
 
 /// Commands forwarded to the leader of a specific term.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Forward {
+pub struct ForwardRequest {
     /// The group of the leader.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
-    /// The leader's term: in another term the response is [`NotProposed::OtherTerm`].
+    pub ticket: RemoteRequestId,
+    /// The leader's term: in another term the response is [`ProposalRejection::OtherTerm`].
     pub term: Term,
     /// An encoded batch of commands.
     pub commands: Bytes,
 }
 
-/// The response to a [`Forward`].
+/// The response to a [`ForwardRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardReply {
     /// The group of the request.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The outcome of the commands.
     pub result: ForwardResult,
 }
@@ -76,7 +76,7 @@ pub enum ForwardResult {
     /// The commands weren't appended to any log, and this request will never append them, so the requester may retry.
     NotProposed {
         /// The reason.
-        reason: NotProposed,
+        reason: ProposalRejection,
         /// The leader, as far as the responding node knows.
         leader: Option<NodeId>,
     },
@@ -86,7 +86,7 @@ pub enum ForwardResult {
 
 /// Why commands were not proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum NotProposed {
+pub enum ProposalRejection {
     /// The receiving node isn't the leader.
     NotLeader,
     /// The node is the leader, but of a different term than the request names.
@@ -112,12 +112,12 @@ pub struct ReadIndex {
     /// The group to be read.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
 }
 
 /// A follower's state after the read began, which it may attach to a [`ReadIndex`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct RequesterState {
+pub struct ReadRequesterState {
     /// The follower's term.
     pub term: Term,
     /// The last entry that the follower has applied.
@@ -130,7 +130,7 @@ pub struct ReadIndexReply {
     /// The group of the request.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The result.
     pub result: ReadIndexResult,
 }
@@ -156,22 +156,22 @@ pub enum ReadIndexResult {
 
 /// A membership change for the leader to make. Every change is safe to repeat, so the request names no term.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChangeMembers {
+pub struct ChangeMembersRequest {
     /// The group of the leader.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The requested change.
     pub change: MembershipChange,
 }
 
-/// The response to [`ChangeMembers`].
+/// The response to [`ChangeMembersRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ChangeMembersReply {
     /// The group of the request.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The result.
     pub result: ChangeMembersResult,
 }
@@ -187,7 +187,7 @@ pub enum ChangeMembersResult {
         position: Position,
     },
     /// No change was begun.
-    Refused(ChangeRefusal),
+    Refused(MembershipChangeRefusal),
     /// The node asked is busy, stopping or lost, and the outcome is unknown. Ask again.
     Unknown,
 }
@@ -202,7 +202,7 @@ pub struct HighWaterQuery {
     /// The group of the request.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
 }
 
 /// The response to [`HighWaterQuery`]: the state that the requester was seen to have made durable in earlier boots, or
@@ -212,7 +212,7 @@ pub struct HighWaterReply {
     /// The group of the request.
     pub group: GroupId,
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The highest term seen in the requester's messages.
     pub term: Term,
     /// The requester's vote in `term`, if seen.
@@ -247,7 +247,7 @@ pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
 ///
 /// # Errors
 /// As [`encode`].
-pub fn encode_with_state(question: ReadIndex, state: RequesterState) -> Result<Bytes, EncodeError> {
+pub fn encode_with_state(question: ReadIndex, state: ReadRequesterState) -> Result<Bytes, EncodeError> {
     let header = WireNodeMessage::ReadIndexWithState(question, state);
     frame::encode(FrameKind::Node, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
@@ -256,7 +256,7 @@ pub fn encode_with_state(question: ReadIndex, state: RequesterState) -> Result<B
 ///
 /// # Errors
 /// As [`decode`].
-pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<RequesterState>), DecodeError> {
+pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<ReadRequesterState>), DecodeError> {
     let (header, body) = frame::decode::<WireNodeMessage>(FrameKind::Node, frame)?;
     let state = if let WireNodeMessage::ReadIndexWithState(_, state) = header { Some(state) } else { None };
     Ok((header.join(body)?, state))
@@ -267,28 +267,28 @@ pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<RequesterS
 /// The order of the variants is part of the wire format and changes only with the version.
 #[derive(Serialize, Deserialize)]
 enum WireNodeMessage {
-    Forward { group: GroupId, ticket: RemoteTicket, term: Term },
-    ForwardReply { group: GroupId, ticket: RemoteTicket, result: WireForwardResult },
+    Forward { group: GroupId, ticket: RemoteRequestId, term: Term },
+    ForwardReply { group: GroupId, ticket: RemoteRequestId, result: WireForwardResult },
     ReadIndex(ReadIndex),
     ReadIndexReply(ReadIndexReply),
-    ChangeMembers { group: GroupId, ticket: RemoteTicket, change: WireChange },
+    ChangeMembers { group: GroupId, ticket: RemoteRequestId, change: WireMembershipChange },
     ChangeMembersReply(ChangeMembersReply),
     Recall(HighWaterQuery),
     RecallReply(HighWaterReply),
-    ReadIndexWithState(ReadIndex, RequesterState),
+    ReadIndexWithState(ReadIndex, ReadRequesterState),
 }
 
 #[derive(Serialize, Deserialize)]
 enum WireForwardResult {
     Committed { position: Position },
-    NotProposed { reason: NotProposed, leader: Option<NodeId> },
+    NotProposed { reason: ProposalRejection, leader: Option<NodeId> },
     Unknown,
 }
 
 impl WireNodeMessage {
     fn split(message: &NodeMessage) -> (Self, Option<Bytes>) {
         match message {
-            NodeMessage::Forward(Forward { group, ticket, term, commands }) => {
+            NodeMessage::Forward(ForwardRequest { group, ticket, term, commands }) => {
                 (Self::Forward { group: *group, ticket: *ticket, term: *term }, Some(commands.clone()))
             }
             NodeMessage::ForwardReply(ForwardReply { group, ticket, result }) => {
@@ -305,8 +305,8 @@ impl WireNodeMessage {
             }
             NodeMessage::ReadIndex(message) => (Self::ReadIndex(*message), None),
             NodeMessage::ReadIndexReply(message) => (Self::ReadIndexReply(*message), None),
-            NodeMessage::ChangeMembers(ChangeMembers { group, ticket, change }) => {
-                let change = WireChange::of(change);
+            NodeMessage::ChangeMembers(ChangeMembersRequest { group, ticket, change }) => {
+                let change = WireMembershipChange::of(change);
                 (Self::ChangeMembers { group: *group, ticket: *ticket, change }, None)
             }
             NodeMessage::ChangeMembersReply(message) => (Self::ChangeMembersReply(*message), None),
@@ -318,7 +318,7 @@ impl WireNodeMessage {
     fn join(self, body: Bytes) -> Result<NodeMessage, DecodeError> {
         let message = match self {
             Self::Forward { group, ticket, term } => {
-                return Ok(NodeMessage::Forward(Forward { group, ticket, term, commands: body }));
+                return Ok(NodeMessage::Forward(ForwardRequest { group, ticket, term, commands: body }));
             }
             Self::ForwardReply { group, ticket, result: WireForwardResult::Committed { position } } => {
                 let result = ForwardResult::Committed { position, outcomes: body };
@@ -334,7 +334,7 @@ impl WireNodeMessage {
             Self::ReadIndex(message) | Self::ReadIndexWithState(message, _) => NodeMessage::ReadIndex(message),
             Self::ReadIndexReply(message) => NodeMessage::ReadIndexReply(message),
             Self::ChangeMembers { group, ticket, change } => {
-                NodeMessage::ChangeMembers(ChangeMembers { group, ticket, change: change.change() })
+                NodeMessage::ChangeMembers(ChangeMembersRequest { group, ticket, change: change.change() })
             }
             Self::ChangeMembersReply(message) => NodeMessage::ChangeMembersReply(message),
             Self::Recall(message) => NodeMessage::Recall(message),

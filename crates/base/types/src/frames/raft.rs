@@ -10,15 +10,15 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::entry::EntryHead;
+use crate::entry::EntryMetadata;
 use crate::frames::budget::FrameBudget;
 use crate::frames::frame::{self, DecodeError, EncodeError, Frame};
 use crate::frames::header::{BodyReader, HeaderReader};
 use crate::frames::kind::FrameKind;
 use crate::kind::EntryKind;
 use crate::message::{
-    AppendEntries, AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, RequestVote,
-    RequestVoteReply, StreamEpoch, TimeoutNow,
+    AppendEntries, AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply,
+    ReplicationStreamEpoch, RequestVote, RequestVoteReply, TimeoutNow,
 };
 use crate::{ChainDigest, GroupId, LogIndex, Membership, Message, Position, Term};
 
@@ -134,12 +134,12 @@ fn take_entries(
     reader: &mut HeaderReader<'_>,
     tail: &mut BodyReader,
     budget: &mut FrameBudget,
-) -> Result<(Vec<EntryHead>, Vec<Bytes>), DecodeError> {
+) -> Result<(Vec<EntryMetadata>, Vec<Bytes>), DecodeError> {
     charge_entries(count, budget)?;
     let mut heads = Vec::with_capacity(count);
     let mut bodies = Vec::with_capacity(count);
     for _ in 0..count {
-        let head: EntryHead = take(reader)?;
+        let head: EntryMetadata = take(reader)?;
         charge_head(&head, budget)?;
         bodies.push(tail.take(head.body_bytes.into()).ok_or(DecodeError::Bodies { kind: FrameKind::Raft })?);
         heads.push(head);
@@ -148,11 +148,11 @@ fn take_entries(
 }
 
 fn charge_entries(count: usize, budget: &mut FrameBudget) -> Result<(), DecodeError> {
-    budget.charge_vec::<EntryHead>(count)?;
+    budget.charge_vec::<EntryMetadata>(count)?;
     budget.charge_vec::<Bytes>(count)
 }
 
-fn charge_head(head: &EntryHead, budget: &mut FrameBudget) -> Result<(), DecodeError> {
+fn charge_head(head: &EntryMetadata, budget: &mut FrameBudget) -> Result<(), DecodeError> {
     match &head.kind {
         EntryKind::Membership(membership) => budget.charge(membership_bytes(membership)),
         EntryKind::Blank | EntryKind::Command => Ok(()),
@@ -166,7 +166,7 @@ fn charge_head(head: &EntryHead, budget: &mut FrameBudget) -> Result<(), DecodeE
 enum WireMessage {
     RequestVote(RequestVote),
     RequestVoteReply(RequestVoteReply),
-    AppendEntries(AppendStart),
+    AppendEntries(AppendEntriesPrefix),
     AppendEntriesReply(AppendEntriesReply),
     Heartbeat(Heartbeat),
     HeartbeatReply(HeartbeatReply),
@@ -176,9 +176,9 @@ enum WireMessage {
 }
 
 #[derive(Serialize, Deserialize)]
-struct AppendStart {
+struct AppendEntriesPrefix {
     term: Term,
-    stream: StreamEpoch,
+    stream: ReplicationStreamEpoch,
     prev: Position,
     prev_chain: ChainDigest,
     leader_commit: LogIndex,
@@ -190,7 +190,7 @@ impl WireMessage {
         match message {
             Message::RequestVote(message) => Self::RequestVote(*message),
             Message::RequestVoteReply(message) => Self::RequestVoteReply(*message),
-            Message::AppendEntries(message) => Self::AppendEntries(AppendStart {
+            Message::AppendEntries(message) => Self::AppendEntries(AppendEntriesPrefix {
                 term: message.term,
                 stream: message.stream,
                 prev: message.prev,
@@ -208,8 +208,8 @@ impl WireMessage {
     }
 }
 
-impl AppendStart {
-    fn with_heads(self, heads: Vec<EntryHead>) -> Message {
+impl AppendEntriesPrefix {
+    fn with_heads(self, heads: Vec<EntryMetadata>) -> Message {
         Message::AppendEntries(AppendEntries {
             term: self.term,
             stream: self.stream,
@@ -221,7 +221,7 @@ impl AppendStart {
     }
 }
 
-fn heads_of(message: &Message) -> &[EntryHead] {
+fn heads_of(message: &Message) -> &[EntryMetadata] {
     match message {
         Message::AppendEntries(message) => &message.heads,
         Message::RequestVote(_)

@@ -5,7 +5,7 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
-use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::profile::{LeafFormat, UnixFsProfile};
 use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_input::{date, size, value};
@@ -15,10 +15,10 @@ use crate::exit::CommandError;
 use crate::value_parsers;
 
 #[derive(Debug, Args)]
-pub(super) struct ShapeArguments {
+pub(super) struct DagLayoutArguments {
     /// How files become blocks; equal files have equal CIDs only with the same profile and options
     #[arg(long, value_enum, ignore_case = true, default_value = "kubo-v1")]
-    profile: ProfileName,
+    profile: UnixFsProfileName,
     /// As for `ipfs add`: 1 is the profile kubo-v1, and 0 is unixfs-v0-2015
     #[arg(long, value_name = "VERSION", value_parser = value_parser!(u8).range(0..=1), conflicts_with = "profile")]
     cid_version: Option<u8>,
@@ -68,7 +68,7 @@ pub(super) struct ShapeArguments {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum ProfileName {
+enum UnixFsProfileName {
     /// `ipfs add --cid-version=1`: chunks of 256 KiB
     #[value(name = "kubo-v1")]
     KuboV1,
@@ -80,7 +80,7 @@ enum ProfileName {
     UnixfsV1,
 }
 
-impl ShapeArguments {
+impl DagLayoutArguments {
     pub(super) fn options(&self) -> Result<TreeOptions, CommandError> {
         let mut recipe = self.recipe().map_err(|error| CommandError::usage(error.to_string()))?;
         if recipe.profile.cid_version == CidVersion::V0 && self.hash != HashCode::Sha2_256 {
@@ -109,10 +109,10 @@ impl ShapeArguments {
 
     fn recipe(&self) -> Result<UnixFsOptions, UnixFsOptionsError> {
         let mut recipe = UnixFsOptions::from(match self.profile {
-            _ if self.cid_version == Some(0) => Profile::UNIXFS_V0_2015,
-            ProfileName::KuboV1 => Profile::KUBO_CID_V1,
-            ProfileName::UnixfsV0 => Profile::UNIXFS_V0_2015,
-            ProfileName::UnixfsV1 => Profile::UNIXFS_V1_2025,
+            _ if self.cid_version == Some(0) => UnixFsProfile::UNIXFS_V0_2015,
+            UnixFsProfileName::KuboV1 => UnixFsProfile::KUBO_CID_V1,
+            UnixFsProfileName::UnixfsV0 => UnixFsProfile::UNIXFS_V0_2015,
+            UnixFsProfileName::UnixfsV1 => UnixFsProfile::UNIXFS_V1_2025,
         });
         recipe.hash = self.hash;
         recipe.layout = if self.trickle { DagLayout::Trickle } else { DagLayout::Balanced };

@@ -4,16 +4,16 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_client::DagError;
 use blockraft_input::escape::escaped;
 use blockraft_protocol::health::catalog_fault;
-use blockraft_server::backup::ClusterSource;
+use blockraft_server::backup::ClusterBackupSource;
 use blockraft_server::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::backup::ls;
-use crate::commands::backup::target::{LockArgument, TargetArgument};
+use crate::commands::backup::target::{BackupTargetArgument, RepositoryLockArgument};
 use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::output::Output;
 use crate::size;
 
@@ -21,9 +21,9 @@ use crate::size;
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct CreateArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     #[command(flatten)]
-    locks: LockArgument,
+    locks: RepositoryLockArgument,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
@@ -31,11 +31,11 @@ pub(crate) struct CreateArguments {
 pub(super) async fn run(
     CreateArguments { target, locks, connection }: CreateArguments,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
     target.create(output)?;
     let (repository, progress) = target.open(output).await?;
-    let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
+    let mut source = ClusterBackupSource::new(client.clone(), connection.config()?.cluster);
     let repository = locks.apply(repository);
     let created = repository.create_with(&mut source, OnMissingBlocks::GoOn).await;
     progress.finish();
@@ -92,7 +92,7 @@ pub(super) async fn run(
         output.warn("this new location is not encrypted; for encrypted backups, use another one with --encryption-key");
     }
     if lost.is_empty() {
-        return Ok(Exit::Done);
+        return Ok(CliExitCode::Done);
     }
     output.flush()?;
     lost.iter().for_each(|cid| output.warn(format_args!("{cid} is lost: no member has a good copy")));
@@ -102,7 +102,7 @@ pub(super) async fn run(
     );
     let hint = "`blockraft scrub` lists their pins and how to repair them; `backup restore --accept-data-loss` restores \
         all other blocks";
-    Err(CommandError::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
 const AFTER_HELP: &str = "\

@@ -7,7 +7,7 @@ use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::{key_file, value_parsers};
 
@@ -19,7 +19,10 @@ pub(crate) struct KeygenArguments {
     file: PathBuf,
 }
 
-pub(super) fn run(KeygenArguments { file }: &KeygenArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) fn run(
+    KeygenArguments { file }: &KeygenArguments,
+    output: &mut Output,
+) -> Result<CliExitCode, CommandError> {
     let shown = file.display().to_string();
     let key = EncryptionKey::generate().to_key_file();
     if file == Path::new("-") {
@@ -31,7 +34,7 @@ pub(super) fn run(KeygenArguments { file }: &KeygenArguments, output: &mut Outpu
         output.line(&shown, || json!({ "file": shown }))?;
     }
     output.remark("Keep a copy away from the cluster and the backups. Without this key, no backup can be restored.");
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 const AFTER_HELP: &str = "\

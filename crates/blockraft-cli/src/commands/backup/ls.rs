@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{MFS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
@@ -13,9 +13,9 @@ use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 
-use crate::commands::backup::target::{TargetArgument, parse_id};
+use crate::commands::backup::target::{BackupTargetArgument, parse_id};
 use crate::commands::reference::is_reserved;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 
@@ -23,7 +23,7 @@ use crate::size;
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct BackupLsArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     /// List the complete pins and the references of this backup or restore point
     #[arg(long, value_parser = parse_id)]
     id: Option<String>,
@@ -38,7 +38,7 @@ pub(crate) struct BackupLsArguments {
 pub(super) async fn run(
     BackupLsArguments { target, id, points, long }: BackupLsArguments,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let target = target.for_reading(output).await?;
     let (repository, _) = target.open(output).await?;
     let failed = |error| target.failure(&error);
@@ -60,7 +60,7 @@ pub(super) async fn run(
                 })?;
             }
         }
-        return Ok(Exit::Done);
+        return Ok(CliExitCode::Done);
     }
     let mut ids = repository.points().await.map_err(failed)?;
     let histories = repository.histories().await.map_err(failed)?;
@@ -77,7 +77,7 @@ pub(super) async fn run(
             output.remark("There is no restore point. Without --points, the command lists backups and checkpoints.");
         }
         ids.iter().try_for_each(|id| line(output, id, id, json!({ "id": id })))?;
-        return Ok(Exit::Done);
+        return Ok(CliExitCode::Done);
     }
     let listing = repository.list().await.map_err(failed)?;
     if listing.backups.is_empty() && listing.unreadable.is_empty() {
@@ -100,7 +100,7 @@ pub(super) async fn run(
         output.remark(format_args!("Restore points reach from {oldest} to {newest}; --points lists them."));
     }
     listing.unreadable.iter().for_each(|(_, error)| output.report(&target.failure(error)));
-    Ok(if listing.unreadable.is_empty() { Exit::Done } else { Exit::Failed })
+    Ok(if listing.unreadable.is_empty() { CliExitCode::Done } else { CliExitCode::Failed })
 }
 
 /// The remark that says whether a location is encrypted.
@@ -140,7 +140,7 @@ impl PinRootResolver<'_> {
         let found =
             blocks.get_blocks(&[dag_node.multihash]).await.map_err(|error| CommandError::failed(ATTEMPT, &error))?;
         let identity =
-            found.into_iter().flatten().find_map(|block| IdentityPlaceholder::identity_cid(&block, dag_node.codec));
+            found.into_iter().flatten().find_map(|block| IdentityCidPlaceholder::identity_cid(&block, dag_node.codec));
         Ok(identity.unwrap_or_else(|| root.cid()))
     }
 }

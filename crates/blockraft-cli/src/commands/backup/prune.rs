@@ -7,8 +7,8 @@ use blockraft_server::backup::repository::{BackupError, Listing, PruneReport, Re
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
-use crate::commands::backup::target::{LockArgument, TargetArgument, parse_id};
-use crate::exit::{CommandError, Exit};
+use crate::commands::backup::target::{BackupTargetArgument, RepositoryLockArgument, parse_id};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -17,7 +17,7 @@ use crate::value_parsers;
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("rule").required(true).multiple(true))]
 pub(crate) struct PruneArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     /// Keep the newest COUNT backups of each cluster
     #[arg(long, value_name = "COUNT", group = "rule", value_parser = value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
@@ -34,10 +34,10 @@ pub(crate) struct PruneArguments {
     #[arg(long, conflicts_with = "break_locks")]
     dry_run: bool,
     #[command(flatten)]
-    locks: LockArgument,
+    locks: RepositoryLockArgument,
 }
 
-pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let PruneArguments { target, keep_last, keep_days, remove, across_restores, dry_run, locks } = arguments;
     let mut retention = remove.into_iter().fold(RetentionPolicy::default(), RetentionPolicy::remove);
     if let Some(count) = keep_last {
@@ -105,7 +105,7 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
             output.warn("the last backups from before a restore expire only with --across-restores");
         }
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// The ids of all backups, including unreadable ones.

@@ -7,7 +7,7 @@ use blockraft_blocks::Cid;
 use blockraft_input::escape::escaped;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_server::address;
-use blockraft_server::backup::repository::{BackupError, IntactSearchOptions, OnMissingBlocks};
+use blockraft_server::backup::repository::{BackupError, IntactBackupSearchOptions, OnMissingBlocks};
 use blockraft_server::backup::{BucketTakeover, RestoreOptions, RestoreOutcome, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
@@ -15,13 +15,13 @@ use blockraft_transport::PeerAddress;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 
-use crate::commands::backup::target::{TargetArgument, parse_id, parse_time};
+use crate::commands::backup::target::{BackupTargetArgument, parse_id, parse_time};
 use crate::commands::backup::{ls, restore_root, state};
 use crate::commands::bucket::parse_target;
 use crate::commands::cluster_config::read_lists;
 use crate::commands::pin::expiry;
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::value_parsers;
@@ -30,7 +30,7 @@ use crate::value_parsers;
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("into").required(true))]
 pub(crate) struct RestoreArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     /// The backup to restore. Defaults to the newest backup or intact restore point; with --root, to the newest one that
     /// pins the root
     #[arg(long, value_parser = parse_id)]
@@ -73,12 +73,12 @@ pub(crate) struct RestoreArguments {
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]
     root: Option<Cid>,
     #[command(flatten)]
-    pins: restore_root::RootArguments,
+    pins: restore_root::RestoreRootArguments,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let target = &arguments.target.clone().for_reading(output).await?;
     if let Some(time) = arguments.at {
         arguments.id = Some(target.id_at(time, output).await?);
@@ -93,13 +93,13 @@ pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) ->
 
 async fn new_node(
     arguments: &RestoreArguments,
-    target: &TargetArgument,
+    target: &BackupTargetArgument,
     dir: &Path,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let denylists = read_lists(&arguments.denylist)?;
     let (repository, progress) = target.open(output).await?;
-    let mut search = IntactSearchOptions::default();
+    let mut search = IntactBackupSearchOptions::default();
     search.up_to.clone_from(&arguments.id);
     search.on_missing = if arguments.accept_data_loss { OnMissingBlocks::GoOn } else { OnMissingBlocks::Fail };
     let id = arguments.id.as_deref().filter(|_| arguments.at.is_none());
@@ -166,7 +166,7 @@ async fn new_node(
     if arguments.take_over
         && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
         && let Ok(Some(newest)) =
-            repository.newest_intact(&IntactSearchOptions::default()).await.map(|intact| intact.state)
+            repository.newest_intact(&IntactBackupSearchOptions::default()).await.map(|intact| intact.state)
         && backup.id < newest.id
     {
         output.warn(format_args!(
@@ -225,7 +225,7 @@ async fn new_node(
             `blockraft bucket adopt --help`.",
         );
     }
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// The things that no backup contains, each as its name in JSON and its remark.

@@ -11,11 +11,11 @@ use blockraft_server::backup::{RestoredPin, RootRestore, RootRestoreError};
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::commands::backup::target::TargetArgument;
+use crate::commands::backup::target::BackupTargetArgument;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::interrupt::await_imports_of;
 use crate::output::Output;
@@ -23,7 +23,7 @@ use crate::progress::TransferProgress;
 use crate::{size, span, value_parsers};
 
 #[derive(Debug, Args)]
-pub(super) struct RootArguments {
+pub(super) struct RestoreRootArguments {
     /// With --root: restore and pin the whole DAG, even if the root had only direct pins
     #[arg(long, conflicts_with = "data")]
     recursive: bool,
@@ -39,13 +39,13 @@ pub(super) struct RootArguments {
 }
 
 pub(super) async fn run(
-    target: &TargetArgument,
+    target: &BackupTargetArgument,
     id: Option<&str>,
     root: &Cid,
-    RootArguments { recursive, owner, no_owner, publish }: &RootArguments,
+    RestoreRootArguments { recursive, owner, no_owner, publish }: &RestoreRootArguments,
     connection: &ConnectionArguments,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let attempt = format!("restoring {root}");
     let failed = |error| match error {
         RootRestoreError::Backup(error) => target.failure(&error),
@@ -61,7 +61,7 @@ pub(super) async fn run(
             CommandError::usage(error.to_string()).hint("choose whose pins to restore, with --owner NAME or --no-owner")
         }
         RootRestoreError::NotPinnedBy(_) => {
-            CommandError { exit: Exit::Absent, ..CommandError::failed(&attempt, &error) }
+            CommandError { exit: CliExitCode::Absent, ..CommandError::failed(&attempt, &error) }
                 .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners")
         }
         error => CommandError::failed(&attempt, &error),
@@ -107,7 +107,7 @@ pub(super) async fn run(
     )?;
     let bytes = size::human(bytes);
     output.remark(format_args!("{bytes} in {blocks} blocks: {created} created, {present} already present"));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 /// Prints a pin, and returns its JSON.

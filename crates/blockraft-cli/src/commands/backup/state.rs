@@ -1,7 +1,7 @@
 //! Chooses the state for `blockraft backup restore --data`, and reports which states were skipped.
 
 use blockraft_server::backup::repository::{
-    BackupError, BackupManifest, IntactSearchOptions, NewestIntactState, Repository,
+    BackupError, BackupManifest, IntactBackupSearchOptions, NewestIntactState, Repository,
 };
 
 use crate::output::Output;
@@ -12,7 +12,7 @@ use crate::output::Output;
 pub(super) async fn choose(
     repository: &Repository,
     id: Option<&str>,
-    (search, is_takeover): (&IntactSearchOptions, bool),
+    (search, is_takeover): (&IntactBackupSearchOptions, bool),
     output: &Output,
 ) -> Result<BackupManifest, BackupError> {
     let newest = repository.find(id.or(search.up_to.as_deref())).await;

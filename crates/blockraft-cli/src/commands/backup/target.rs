@@ -21,17 +21,17 @@ use crate::progress::TransferProgress;
 use crate::value_parsers;
 
 #[derive(Clone, Debug, Args)]
-pub(crate) struct TargetArgument {
+pub(crate) struct BackupTargetArgument {
     /// The backup location: a directory or s3://bucket/prefix. Commands that only read also accept a cluster's attached
     /// bucket
     #[arg(value_parser = value_parsers::target)]
     target: Target,
     #[command(flatten)]
-    access: AccessArguments,
+    access: BackupAccessArguments,
 }
 
 #[derive(Clone, Debug, Args)]
-pub(crate) struct AccessArguments {
+pub(crate) struct BackupAccessArguments {
     /// Read the S3 credentials (AWS_ variables) from this file, in the format of bucket.env. Changed credentials apply
     /// immediately
     #[arg(long, value_name = "FILE", value_parser = value_parsers::path())]
@@ -51,15 +51,15 @@ pub(crate) struct AccessArguments {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct LockArgument {
+pub(super) struct RepositoryLockArgument {
     /// Treat the locks of other backup commands as stale without waiting ten minutes. Use this only if those commands
     /// have exited
     #[arg(long)]
     break_locks: bool,
 }
 
-impl TargetArgument {
-    pub(crate) const fn new(target: Target, access: AccessArguments) -> Self {
+impl BackupTargetArgument {
+    pub(crate) const fn new(target: Target, access: BackupAccessArguments) -> Self {
         Self { target, access }
     }
 
@@ -237,7 +237,7 @@ impl TargetArgument {
     }
 }
 
-impl LockArgument {
+impl RepositoryLockArgument {
     pub(super) fn apply(&self, repository: Repository) -> Repository {
         if self.break_locks { repository.breaking_locks() } else { repository }
     }

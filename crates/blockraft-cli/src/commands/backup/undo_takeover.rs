@@ -5,21 +5,21 @@ use blockraft_server::backup::{BucketTakeover, s3_opener};
 use clap::Args;
 use serde_json::json;
 
-use crate::commands::backup::target::TargetArgument;
-use crate::exit::{CommandError, Exit};
+use crate::commands::backup::target::BackupTargetArgument;
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct UndoTakeoverArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     /// Give up everything that was written to the new cluster
     #[arg(long)]
     accept_data_loss: bool,
 }
 
-pub(super) async fn run(arguments: UndoTakeoverArguments, output: &mut Output) -> Result<Exit, CommandError> {
+pub(super) async fn run(arguments: UndoTakeoverArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let target = arguments.target.for_reading(output).await?;
     let unfit = || CommandError::usage("name the cluster's own prefix, such as s3://bucket/prefix/FOLDER");
     let (bucket, name) = target.split().ok_or_else(unfit)?;
@@ -37,7 +37,7 @@ pub(super) async fn run(arguments: UndoTakeoverArguments, output: &mut Output) -
         "Start the original cluster, and run `{}` on it.",
         ShellCommand::new("blockraft bucket attach").operand(&bucket)
     ));
-    Ok(Exit::Done)
+    Ok(CliExitCode::Done)
 }
 
 const AFTER_HELP: &str = "\

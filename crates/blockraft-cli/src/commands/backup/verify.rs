@@ -6,15 +6,15 @@ use clap::Args;
 use serde_json::json;
 
 use crate::commands::backup::ls;
-use crate::commands::backup::target::TargetArgument;
-use crate::exit::{CommandError, Exit};
+use crate::commands::backup::target::BackupTargetArgument;
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct VerifyArguments {
     #[command(flatten)]
-    target: TargetArgument,
+    target: BackupTargetArgument,
     /// Do not read blocks. Check only for missing or truncated packs, and for damaged catalogs and indexes
     #[arg(long, conflicts_with = "repair")]
     quick: bool,
@@ -26,7 +26,7 @@ pub(crate) struct VerifyArguments {
 pub(super) async fn run(
     VerifyArguments { target, quick, repair }: VerifyArguments,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let target = target.for_reading(output).await?;
     let (repository, progress) = target.open(output).await?;
     let depth = match (quick, repair) {
@@ -62,7 +62,7 @@ pub(super) async fn run(
     let broken = backups.iter().filter(|(_, result)| result.is_err()).count();
     let first_step = if repair || damaged.is_empty() { "" } else { "`backup verify --repair`, and then " };
     let (message, hint) = match broken {
-        0 if first_step.is_empty() => return Ok(Exit::Done),
+        0 if first_step.is_empty() => return Ok(CliExitCode::Done),
         0 if quick => ("objects are damaged, but no backup lacks a block".into(), "run `backup verify --repair`".into()),
         0 => ("objects are damaged, but all backups can be restored".into(), "run `backup verify --repair`".into()),
         _ if damaged.is_empty() && backups.iter().all(|(_, result)| matches!(result, Ok(()) | Err(BackupError::Lost { .. }))) => (
@@ -80,7 +80,7 @@ pub(super) async fn run(
     };
     let is_of_cluster = repository.is_cluster_prefix().await.map_err(|error| target.failure(&error))?;
     let hint = if is_of_cluster { OF_A_CLUSTER.to_owned() } else { hint };
-    Err(CommandError::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
 const OF_A_CLUSTER: &str = "\

@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use blockraft_client::{BucketMember, BucketPhase, BucketStatus, BucketTraffic};
+use blockraft_client::{BucketPhase, BucketStatus, BucketTraffic, MemberBucketStatus};
 use blockraft_input::escape::escaped;
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
@@ -57,7 +57,7 @@ pub(crate) fn problems(status: &BucketStatus) -> Vec<String> {
 }
 
 pub(crate) fn object(node: NodeId, status: &BucketStatus) -> Value {
-    let member = |of: &BucketMember| json!({ "node": of.node.0, "ready": of.is_ready, "trouble": of.trouble });
+    let member = |of: &MemberBucketStatus| json!({ "node": of.node.0, "ready": of.is_ready, "trouble": of.trouble });
     let traffic = &status.traffic;
     json!({
         "phase": phase(status),
@@ -155,7 +155,7 @@ fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
-fn readiness(status: &BucketStatus, member: &BucketMember) -> String {
+fn readiness(status: &BucketStatus, member: &MemberBucketStatus) -> String {
     match (&member.trouble, status.phase == BucketPhase::Detaching, member.is_ready) {
         (Some(problem), _, _) => format!("trouble: {}", escaped(problem)),
         (None, true, true) => "has all blocks".to_owned(),

@@ -5,7 +5,7 @@ use blockraft_input::escape::escaped;
 use blockraft_protocol::client::GiveUpReason;
 use blockraft_types::NodeId;
 
-use crate::exit::{CommandError, Exit, of_unavailable};
+use crate::exit::{CliExitCode, CommandError, of_unavailable};
 
 /// Returns the node that responded, and the bucket's status after the request.
 pub(super) async fn ask(
@@ -26,11 +26,12 @@ pub(super) async fn ask(
 pub(super) fn failure(attempt: &str, error: &BucketError) -> CommandError {
     let (exit, hint) = match error {
         BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
-        BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
-        BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => {
-            (Exit::Failed, Some("only the client `admin` may do this; pass its credentials directory with --client"))
-        }
-        _ => (Exit::Failed, None),
+        BucketError::Unknown { .. } => (CliExitCode::Unknown, Some("it is safe to run the command again")),
+        BucketError::Refused { reason: GiveUpReason::Forbidden, .. } => (
+            CliExitCode::Failed,
+            Some("only the client `admin` may do this; pass its credentials directory with --client"),
+        ),
+        _ => (CliExitCode::Failed, None),
     };
     CommandError {
         hint: hint.map(str::to_owned),

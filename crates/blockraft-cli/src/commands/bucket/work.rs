@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep};
 use crate::commands::bucket::report::{DAMAGE_ADVICE, blocks, problems};
 use crate::commands::bucket::request::{LOST_BUCKET, ask};
 use crate::connection::ConnectionArguments;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size;
 
 #[derive(Debug, Args)]
-pub(crate) struct WorkArguments {
+pub(crate) struct BucketWorkArguments {
     /// Exit as soon as the operation has started. Follow its progress with `blockraft bucket status`
     #[arg(long)]
     no_wait: bool,
@@ -33,7 +33,7 @@ pub(super) enum BucketWork {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WorkState {
+enum BucketWorkState {
     UnderWay,
     Done,
     /// Why the work will never be done.
@@ -44,11 +44,11 @@ impl BucketWork {
     pub(super) async fn run(
         self,
         client: &Client,
-        arguments: &WorkArguments,
+        arguments: &BucketWorkArguments,
         output: &mut Output,
     ) -> Result<(), CommandError> {
         let (_, begun) = ask(client, &format!("beginning the {}", self.name()), &self.operation()).await?;
-        let is_left = arguments.no_wait && self.state(&begun, &begun) == WorkState::UnderWay;
+        let is_left = arguments.no_wait && self.state(&begun, &begun) == BucketWorkState::UnderWay;
         if !is_left {
             let mut notice = InterruptNotice { work: Some(self), output };
             let waited = self.wait(client, &begun, output).await;
@@ -75,15 +75,18 @@ impl BucketWork {
         let mut show_at = Instant::now();
         loop {
             match self.state(begun, &now) {
-                WorkState::UnderWay => {}
-                WorkState::Done if self == Self::Checkpoint && now.damaged_packs > 0 => {
+                BucketWorkState::UnderWay => {}
+                BucketWorkState::Done if self == Self::Checkpoint && now.damaged_packs > 0 => {
                     let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
-                    return Err(CommandError::new(Exit::Failed, message).hint(DAMAGE_ADVICE));
+                    return Err(CommandError::new(CliExitCode::Failed, message).hint(DAMAGE_ADVICE));
                 }
-                WorkState::Done => return Ok(()),
-                WorkState::Ended(why) => {
+                BucketWorkState::Done => return Ok(()),
+                BucketWorkState::Ended(why) => {
                     let hint = Some("see `blockraft bucket status`".to_owned());
-                    return Err(CommandError { hint, ..CommandError::new(Exit::Failed, format!("{attempt}: {why}")) });
+                    return Err(CommandError {
+                        hint,
+                        ..CommandError::new(CliExitCode::Failed, format!("{attempt}: {why}"))
+                    });
                 }
             }
             let progress = self.progress(&now);
@@ -100,30 +103,31 @@ impl BucketWork {
             warned = problems;
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
-            (_, now) = asked
-                .map_err(|failure| CommandError { exit: Exit::Unknown, ..failure }.hint(self.should_continue()))?;
+            (_, now) = asked.map_err(|failure| {
+                CommandError { exit: CliExitCode::Unknown, ..failure }.hint(self.should_continue())
+            })?;
         }
     }
 
     /// The current state of the work. `begun` is the response to the request that started it.
-    fn state(self, begun: &BucketStatus, now: &BucketStatus) -> WorkState {
+    fn state(self, begun: &BucketStatus, now: &BucketStatus) -> BucketWorkState {
         match self {
             // After a takeover or a move, a completed detach also changes the reported prefix.
-            Self::Detach if now.phase == BucketPhase::None => WorkState::Done,
-            _ if now.folder != begun.folder => WorkState::Ended("the cluster now uses a different bucket"),
+            Self::Detach if now.phase == BucketPhase::None => BucketWorkState::Done,
+            _ if now.folder != begun.folder => BucketWorkState::Ended("the cluster now uses a different bucket"),
             Self::Detach => match now.phase {
-                BucketPhase::Detaching => WorkState::UnderWay,
-                _ => WorkState::Ended("`blockraft bucket attach` has cancelled it"),
+                BucketPhase::Detaching => BucketWorkState::UnderWay,
+                _ => BucketWorkState::Ended("`blockraft bucket attach` has cancelled it"),
             },
             // A detach resets all counters to zero, possibly before the response to the request is sent.
-            _ if now.phase == BucketPhase::None => WorkState::Ended("the bucket was detached"),
-            Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => WorkState::Done,
-            Self::Purge if begun.purge_wanted <= now.purge_done => WorkState::Done,
+            _ if now.phase == BucketPhase::None => BucketWorkState::Ended("the bucket was detached"),
+            Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => BucketWorkState::Done,
+            Self::Purge if begun.purge_wanted <= now.purge_done => BucketWorkState::Done,
             Self::Purge if now.purge_wanted < begun.purge_wanted => {
-                WorkState::Ended("a forced recovery has cancelled it")
+                BucketWorkState::Ended("a forced recovery has cancelled it")
             }
-            _ if now.phase == BucketPhase::Attached => WorkState::UnderWay,
-            _ => WorkState::Ended("the bucket is being detached"),
+            _ if now.phase == BucketPhase::Attached => BucketWorkState::UnderWay,
+            _ => BucketWorkState::Ended("the bucket is being detached"),
         }
     }
 
@@ -190,7 +194,7 @@ const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {
-    use super::{BucketPhase, BucketStatus, BucketWork, WorkState};
+    use super::{BucketPhase, BucketStatus, BucketWork, BucketWorkState};
 
     fn status(phase: BucketPhase, wanted: u64, done: u64) -> BucketStatus {
         let mut status = BucketStatus::default();
@@ -204,8 +208,11 @@ mod tests {
     fn a_detach_is_done_once_there_is_no_bucket_whatever_the_prefix_was() {
         let mut begun = status(BucketPhase::Detaching, 0, 0);
         begun.folder = "/inherited".to_owned();
-        assert_eq!(BucketWork::Detach.state(&begun, &status(BucketPhase::None, 0, 0)), WorkState::Done);
-        assert!(matches!(BucketWork::Detach.state(&begun, &status(BucketPhase::Detaching, 0, 0)), WorkState::Ended(_)));
+        assert_eq!(BucketWork::Detach.state(&begun, &status(BucketPhase::None, 0, 0)), BucketWorkState::Done);
+        assert!(matches!(
+            BucketWork::Detach.state(&begun, &status(BucketPhase::Detaching, 0, 0)),
+            BucketWorkState::Ended(_)
+        ));
     }
 
     #[test]
@@ -215,13 +222,16 @@ mod tests {
         let mut other = status(BucketPhase::Attached, 9, 9);
         other.folder = "/other".to_owned();
         for work in [BucketWork::Checkpoint, BucketWork::Purge] {
-            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 4)), WorkState::UnderWay);
-            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 5)), WorkState::Done);
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 4)), BucketWorkState::UnderWay);
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 5)), BucketWorkState::Done);
             for now in [&status(BucketPhase::Detaching, 5, 2), &gone, &other] {
-                assert!(matches!(work.state(&begun, now), WorkState::Ended(_)), "{now:?}");
+                assert!(matches!(work.state(&begun, now), BucketWorkState::Ended(_)), "{now:?}");
             }
-            assert!(matches!(work.state(&gone, &gone), WorkState::Ended(_)));
+            assert!(matches!(work.state(&gone, &gone), BucketWorkState::Ended(_)));
         }
-        assert!(matches!(BucketWork::Purge.state(&begun, &status(BucketPhase::Attached, 2, 2)), WorkState::Ended(_)));
+        assert!(matches!(
+            BucketWork::Purge.state(&begun, &status(BucketPhase::Attached, 2, 2)),
+            BucketWorkState::Ended(_)
+        ));
     }
 }

@@ -9,7 +9,7 @@ use blockraft_server::Server;
 use blockraft_server::data_dir::DataDir;
 use blockraft_server::init;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::local_http::{API_PORT, GATEWAY_PORT, HttpPorts, PortArguments, successive};
 use crate::output::Output;
 
@@ -91,7 +91,7 @@ fn check_unchanged(dir: &Path, key: &str, port: u16) -> Result<(), CommandError>
 }
 
 fn refusal(message: String) -> CommandError {
-    CommandError::new(Exit::Failed, message)
+    CommandError::new(CliExitCode::Failed, message)
 }
 
 const NODES: usize = 3;

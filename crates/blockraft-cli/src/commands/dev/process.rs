@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 
 /// A node that runs as a child process.
 #[derive(Debug)]
@@ -95,10 +95,11 @@ impl NodeProcess {
         if let Some((_, error)) = self.log_tail().unwrap_or_default().rsplit_once("\nerror: ") {
             message = format!("{message}\n{}", error.trim_end());
         }
-        let is_removed = self.child.wait().await.is_ok_and(|status| status.code() == Some(Exit::Removed.code().into()));
+        let is_removed =
+            self.child.wait().await.is_ok_and(|status| status.code() == Some(CliExitCode::Removed.code().into()));
         let hint =
             format!("the node's HTTP ports and other settings are in {}/blockraft.toml", self.data_dir.display());
-        CommandError::new(if is_removed { Exit::Removed } else { Exit::Failed }, message).hint(hint)
+        CommandError::new(if is_removed { CliExitCode::Removed } else { CliExitCode::Failed }, message).hint(hint)
     }
 
     /// The last lines that this process has logged, after a line break.

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_client::ClientAccess;
+use blockraft_client::ClientWithConsistency;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::disk::{Existing, RestoreError, RestoreSummary, restore, resume_with};
@@ -13,7 +13,7 @@ use blockraft_input::escape::escaped;
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::file_failure::file_failure;
 use crate::output::{Output, OutputFormat};
 use crate::output_file::{FORCE_HINT, OutputStream};
@@ -21,14 +21,14 @@ use crate::progress::TransferProgress;
 use crate::size;
 
 /// Whether `root` is a file, and not a directory or a symbolic link.
-pub(super) async fn is_file(access: &ClientAccess, root: &Cid) -> Result<bool, CommandError> {
+pub(super) async fn is_file(access: &ClientWithConsistency, root: &Cid) -> Result<bool, CommandError> {
     let content = open(access, root).await.map_err(|error| file_failure(format_args!("getting {root}"), &error))?;
     Ok(matches!(content, Content::File { .. }))
 }
 
 /// Writes the file of a path to a stream.
 pub(super) async fn print(
-    access: &ClientAccess,
+    access: &ClientWithConsistency,
     path: ContentPath,
     stream: &mut OutputStream,
     output: &mut Output,
@@ -49,7 +49,7 @@ pub(super) async fn print(
 
 /// Writes the file or directory at a content path to `to`, by default under the path's last segment.
 pub(super) async fn write(
-    access: &ClientAccess,
+    access: &ClientWithConsistency,
     path: ContentPath,
     to: Option<&Path>,
     existing: Existing,
@@ -68,11 +68,11 @@ pub(super) async fn write(
     let access = access.clone().reading_ahead();
     let watch = |bytes| progress.advance(bytes);
     let mut skipped = 0_u64;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     let mut hint = None;
     let mut skip = |error: RestoreError| {
         let failure = failure(to, &name, &error);
-        if failure.exit == Exit::Unreachable || is_disk_unusable(&error) {
+        if failure.exit == CliExitCode::Unreachable || is_disk_unusable(&error) {
             return Err(error);
         }
         progress.suspend(|| output.complain_of(&failure));
@@ -114,7 +114,7 @@ fn report(path: &str, to: &str, files: u64, bytes: u64, output: &mut Output) -> 
 }
 
 /// The size that a root block claims for its content. The download itself reports errors.
-async fn total_bytes(access: &ClientAccess, root: &Cid) -> Option<u64> {
+async fn total_bytes(access: &ClientWithConsistency, root: &Cid) -> Option<u64> {
     let name = *root.multihash().filter(|_| root.codec() == Codec::DAG_PB)?;
     let block = access.get_blocks(&[name]).await.ok()?.pop()??;
     claimed_bytes(&UnixFsNode::read(root, block.bytes()).ok()?)

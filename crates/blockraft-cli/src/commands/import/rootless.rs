@@ -11,7 +11,7 @@ use blockraft_input::escape::escaped;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::pin::is_kept_whole;
-use crate::exit::{Exit, of_dag};
+use crate::exit::{CliExitCode, of_dag};
 use crate::output::Output;
 
 /// The first stored block, if the file has no roots. The bytes that were read go to `front`.
@@ -42,19 +42,24 @@ pub(super) async fn sample(
 }
 
 /// Pins `roots`, and then reports the files whose sampled block isn't covered by a pin.
-pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], roots: &[Cid], output: &Output) -> Exit {
+pub(super) async fn check(
+    client: &Client,
+    files: &[(&Path, Option<&Cid>)],
+    roots: &[Cid],
+    output: &Output,
+) -> CliExitCode {
     if files.is_empty() {
-        return Exit::Done;
+        return CliExitCode::Done;
     }
     for root in roots {
         // The command pins all roots again, and then reports failures.
         let pinned = client.pin_set().add(root, &PinOptions::default()).await;
-        if pinned.is_err_and(|error| of_dag(&error) == Exit::Unreachable) {
-            return Exit::Unreachable;
+        if pinned.is_err_and(|error| of_dag(&error) == CliExitCode::Unreachable) {
+            return CliExitCode::Unreachable;
         }
     }
     let is_imported = |pinned: &Cid| roots.iter().any(|root| root.multihash() == pinned.multihash());
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     for (path, sample) in files {
         let is_part = match sample {
             Some(cid) if !roots.is_empty() => is_kept_whole(client, cid, is_imported).await,
@@ -65,7 +70,7 @@ pub(super) async fn check(client: &Client, files: &[(&Path, Option<&Cid>)], root
             output.warn(format_args!("{source} names no root: only blocks below the other roots are pinned"));
         } else {
             output.complain(format_args!("{source} names no root, so its blocks are stored and not pinned"));
-            exit = Exit::Failed;
+            exit = CliExitCode::Failed;
         }
     }
     exit

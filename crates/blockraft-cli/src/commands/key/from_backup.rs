@@ -8,14 +8,14 @@ use blockraft_server::internal::SwarmKey;
 use blockraft_swarm::ipns_name_of;
 use clap::Args;
 
-use crate::commands::backup::target::{AccessArguments, TargetArgument, parse_id};
-use crate::exit::{CommandError, Exit};
-use crate::member_name::IdOrName;
+use crate::commands::backup::target::{BackupAccessArguments, BackupTargetArgument, parse_id};
+use crate::exit::{CliExitCode, CommandError};
+use crate::member_name::MemberIdOrName;
 use crate::output::Output;
 use crate::value_parsers;
 
 #[derive(Debug, Args)]
-pub(super) struct BackupArguments {
+pub(super) struct KeyFromBackupArguments {
     /// Read the keys from the encrypted backups in this directory or s3://bucket/prefix
     #[arg(long, value_name = "TARGET", value_parser = value_parsers::target, conflicts_with = "file")]
     backup: Option<Target>,
@@ -24,13 +24,13 @@ pub(super) struct BackupArguments {
     id: Option<String>,
     /// With --backup: restore only the peer key that NAME selects, as the peer id of this member
     #[arg(long, value_name = "MEMBER", requires_all = ["backup", "name"], conflicts_with = "file")]
-    pub(super) peer_id: Option<IdOrName>,
+    pub(super) peer_id: Option<MemberIdOrName>,
     #[command(flatten)]
-    access: AccessArguments,
+    access: BackupAccessArguments,
 }
 
 /// A key in a backup.
-pub(super) struct SavedKey {
+pub(super) struct BackedUpKey {
     /// The key's name, or `former-node-N` for a peer key, as after `backup restore --with-keys`.
     pub(super) name: String,
     /// The IPNS name.
@@ -39,18 +39,18 @@ pub(super) struct SavedKey {
     is_peer_key: bool,
 }
 
-impl BackupArguments {
+impl KeyFromBackupArguments {
     /// The keys with the name or IPNS name `only`, or all keys. Those of newer backups come first.
-    pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<SavedKey>, CommandError> {
+    pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<BackedUpKey>, CommandError> {
         let target = self.backup.clone().ok_or_else(|| CommandError::usage("specify a key file or --backup"))?;
-        let target = TargetArgument::new(target, self.access.clone());
+        let target = BackupTargetArgument::new(target, self.access.clone());
         let (repository, _) = target.open(output).await?;
         let (newest, keys) = self.keys_in(&repository).await.map_err(|error| target.failure(&error))?;
-        let mut keys = keys.iter().map(SavedKey::of).collect::<Result<Vec<_>, _>>()?;
+        let mut keys = keys.iter().map(BackedUpKey::of).collect::<Result<Vec<_>, _>>()?;
         if keys.is_empty() {
             let message = format!("backup {} has no readable peer or IPNS keys", newest.id);
             let hint = "only encrypted backups have keys; `blockraft backup ls TARGET --json` shows which, for --id";
-            return Err(CommandError::new(Exit::Failed, message).hint(hint));
+            return Err(CommandError::new(CliExitCode::Failed, message).hint(hint));
         }
         let Some(only) = only else {
             for key in &newest.missing_keys {
@@ -62,7 +62,7 @@ impl BackupArguments {
         keys.retain(|key| key.name == only || key.id == only);
         if keys.is_empty() {
             let hint = format!("choose among {names}, or select an older backup with --id");
-            return Err(CommandError::new(Exit::Absent, format!("the backup has no key {only:?}")).hint(hint));
+            return Err(CommandError::new(CliExitCode::Absent, format!("the backup has no key {only:?}")).hint(hint));
         }
         Ok(keys)
     }
@@ -81,14 +81,14 @@ impl BackupArguments {
     }
 }
 
-impl SavedKey {
+impl BackedUpKey {
     fn of(key: &SwarmKey) -> Result<Self, CommandError> {
         let is_peer_key = key.name == SELF_KEY;
         let NodeId(holder) = key.holder;
         let name = if is_peer_key { format!("former-node-{holder}") } else { key.name.clone() };
         let parsed = ipns_name_of(key.expose()).ok().zip(PrivateKey::new(key.expose().to_vec()));
         let Some((id, private)) = parsed else {
-            let failure = CommandError::new(Exit::Failed, format!("the key {name:?} has an unknown format"));
+            let failure = CommandError::new(CliExitCode::Failed, format!("the key {name:?} has an unknown format"));
             return Err(failure.hint("use the release that made the backup"));
         };
         Ok(Self { name, id, private, is_peer_key })

@@ -5,13 +5,13 @@ use blockraft_types::MembershipChange;
 use clap::Args;
 
 #[derive(Clone, Copy, Debug, Args)]
-pub(super) struct DataLoss {
+pub(super) struct DataLossArguments {
     /// Continue even if the member may have the last copy of a block or an IPNS key
     #[arg(long)]
     accept_data_loss: bool,
 }
 
-impl DataLoss {
+impl DataLossArguments {
     pub(super) const REFUSE: Self = Self { accept_data_loss: false };
 
     /// Requests the change once.

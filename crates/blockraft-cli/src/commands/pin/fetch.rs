@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 
 use crate::block_counter::BlockCounter;
 use crate::commands::pin::outcome::{print_outcome, word_of};
-use crate::exit::{CommandError, Exit, causes};
+use crate::exit::{CliExitCode, CommandError, causes};
 use crate::output::Output;
-use crate::reachability::Reachability;
+use crate::reachability::MemberReachability;
 use crate::swarm_failure::exit_of;
 
 /// Sends all pin requests, and then follows their fetches. Each result is printed as soon as it is known.
@@ -30,11 +30,12 @@ pub(super) async fn add(
     options: &PinOptions,
     origins: &[String],
     output: &mut Output,
-) -> Result<Exit, CommandError> {
-    let reachability = Reachability::default();
+) -> Result<CliExitCode, CommandError> {
+    let reachability = MemberReachability::default();
     let mut placed = Vec::new();
-    let mut exit = Exit::Done;
-    let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
+    let mut exit = CliExitCode::Done;
+    let notice =
+        FetchContinuesNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reachability.while_reachable(roots));
     while let Some(cid) = cids.next().await {
         // A pin request that gets no response may still have been accepted.
@@ -57,19 +58,19 @@ pub(super) async fn add(
         output.flush()?;
     }
     reachability.report(roots.len(), output);
-    let watch = FetchDisplay { tally: BlockCounter::new(output.format()), totals: Cell::default(), notice };
+    let watch = FetchProgressDisplay { tally: BlockCounter::new(output.format()), totals: Cell::default(), notice };
     let mut ends = stream::iter(placed).map(|(cid, pin)| watch.follow(client, cid, pin)).buffer_unordered(FOLLOWED_MAX);
     while let Some((cid, ended)) = ends.next().await {
-        let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
+        let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == CliExitCode::Unreachable);
         let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
             SwarmError::Unfetched { .. } => CommandError::new(exit_of(&error), causes(&error)),
             error => CommandError::new(
-                Exit::Unknown,
+                CliExitCode::Unknown,
                 format!("the fetch continues, but its progress can't be read: {}", causes(&error)),
             ),
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
-        let mut printed = Ok(Exit::Done);
+        let mut printed = Ok(CliExitCode::Done);
         watch.tally.suspend(|| printed = print_outcome(cid, options.extent, result, output));
         exit = exit.max(printed?);
         output.flush()?;
@@ -81,14 +82,14 @@ pub(super) async fn add(
 }
 
 /// Displays the progress of the fetches.
-struct FetchDisplay<'a> {
+struct FetchProgressDisplay<'a> {
     tally: BlockCounter,
     /// The blocks and bytes of all followed pins.
     totals: Cell<(u64, u64)>,
-    notice: FetchNotice<'a>,
+    notice: FetchContinuesNotice<'a>,
 }
 
-impl FetchDisplay<'_> {
+impl FetchProgressDisplay<'_> {
     async fn follow<'a>(&self, client: &Client, cid: &'a Cid, pin: PinId) -> (&'a Cid, Result<(), SwarmError>) {
         let mut counted = (0, 0);
         let mut moved = Instant::now();
@@ -115,7 +116,7 @@ impl FetchDisplay<'_> {
 }
 
 /// If the command exits early, tells the user that its fetches continue.
-struct FetchNotice<'a> {
+struct FetchContinuesNotice<'a> {
     options: &'a PinOptions,
     owner: Option<&'a Owner>,
     unfinished: Cell<usize>,
@@ -123,7 +124,7 @@ struct FetchNotice<'a> {
     output: Output,
 }
 
-impl Drop for FetchNotice<'_> {
+impl Drop for FetchContinuesNotice<'_> {
     fn drop(&mut self) {
         if self.unfinished.get() > 0 {
             self.output.warn(advice(self.options, self.owner));

@@ -5,7 +5,7 @@ use blockraft_client::{PinExtent, PinOutcome};
 use blockraft_input::escape::escaped;
 use serde_json::json;
 
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 
 /// Prints the word for a success, or the text of a failure. Returns the root's exit code.
@@ -14,9 +14,9 @@ pub(super) fn print_outcome(
     extent: PinExtent,
     result: Result<&str, CommandError>,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let (word, exit, error) = match result {
-        Ok(word) => (word, Exit::Done, None),
+        Ok(word) => (word, CliExitCode::Done, None),
         Err(failure) => {
             let exit = failure.exit;
             let error = failure.message.clone();
@@ -24,7 +24,7 @@ pub(super) fn print_outcome(
             if output.format() == OutputFormat::Text {
                 return Ok(exit);
             }
-            (if exit == Exit::Unknown { "unknown" } else { "failed" }, exit, Some(error))
+            (if exit == CliExitCode::Unknown { "unknown" } else { "failed" }, exit, Some(error))
         }
     };
     output.line(

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::exit::{CommandError, Exit, of_dag};
+use crate::exit::{CliExitCode, CommandError, of_dag};
 use crate::output::Output;
 
 pub(super) fn is_overdue(pin: &PinRow, now: ClusterTime) -> bool {
@@ -24,7 +24,7 @@ pub(super) async fn renew_overdue(
     time: Option<u64>,
     now: ClusterTime,
     output: &mut Output,
-) -> Result<Exit, CommandError> {
+) -> Result<CliExitCode, CommandError> {
     let failed = |error| CommandError { exit: of_dag(&error), ..CommandError::failed("renewing overdue pins", &error) };
     let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin, now))).map_ok(|pin| async move {
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
@@ -40,9 +40,10 @@ pub(super) async fn renew_overdue(
     });
     let mut renewals = Box::pin(renewals.try_buffered(REQUESTS_MAX));
     let mut count = 0_u64;
-    let mut exit = Exit::Done;
+    let mut exit = CliExitCode::Done;
     while let Some((existed, pin)) = renewals.try_next().await.map_err(failed)? {
-        let (word, ended) = if existed { ("expiry set", Exit::Done) } else { ("not pinned", Exit::Absent) };
+        let (word, ended) =
+            if existed { ("expiry set", CliExitCode::Done) } else { ("not pinned", CliExitCode::Absent) };
         (count, exit) = (count + u64::from(existed), exit.max(ended));
         output.line(format!("{}  {word}  {}", pin.cid, selector(&pin)).trim_end(), || {
             let cid = pin.cid.to_string();

@@ -4,7 +4,7 @@ use blockraft_catalog::Owner;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_client::PinEdit;
 use blockraft_input::escape::escaped;
-use blockraft_protocol::client::dag::PinNote;
+use blockraft_protocol::client::dag::PinMetadataEntry;
 use clap::Args;
 
 use crate::output::Output;
@@ -12,7 +12,7 @@ use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
-pub(crate) struct NewValues {
+pub(crate) struct PinUpdateArguments {
     /// Transfer the pins to this owner, within its quota
     #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>)]
     set_owner: Option<Owner>,
@@ -27,13 +27,13 @@ pub(crate) struct NewValues {
     clear_meta: bool,
 }
 
-impl NewValues {
+impl PinUpdateArguments {
     pub(super) fn into_edit(self, output: &Output) -> PinEdit {
         let mut edit = PinEdit::default();
         let owner = self.set_owner.as_ref().map(Owner::to_string);
         edit.owner = (self.clear_owner || owner.is_some()).then_some(owner);
         warn_of_repeated_keys("--set-meta", &self.set_meta, output);
-        let meta = Vec::from_iter(self.set_meta.into_iter().map(|(key, value)| PinNote { key, value }));
+        let meta = Vec::from_iter(self.set_meta.into_iter().map(|(key, value)| PinMetadataEntry { key, value }));
         edit.meta = (self.clear_meta || !meta.is_empty()).then_some(meta);
         edit
     }

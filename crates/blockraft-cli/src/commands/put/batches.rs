@@ -7,10 +7,10 @@
 use blockraft_blocks::HashCode;
 use tokio::sync::mpsc;
 
-use super::pieces::{self, FilePiece, InputFiles, PieceError, ReceiverClosed};
+use super::pieces::{self, FilePiece, FileToBlockError, InputFiles, ReceiverClosed};
 
 /// Pieces and read errors, in the order of the files.
-pub(super) type PieceBatch = Vec<Result<FilePiece, PieceError>>;
+pub(super) type PieceBatch = Vec<Result<FilePiece, FileToBlockError>>;
 
 /// A stream of batches: while one waits to be taken, the next is gathered.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    fn add(&mut self, piece: Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed> {
+    fn add(&mut self, piece: Result<FilePiece, FileToBlockError>) -> Result<(), ReceiverClosed> {
         self.bytes += piece.as_ref().map_or(0, |piece| piece.block.bytes().len());
         self.batch.push(piece);
         let full = self.bytes >= BATCH_BYTES_MAX || self.batch.len() >= BATCH_PIECES_MAX;

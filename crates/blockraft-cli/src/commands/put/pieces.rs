@@ -39,7 +39,7 @@ pub(super) struct FilePiece {
 
 /// Why a file couldn't be turned into a block.
 #[derive(Debug, Error)]
-pub(super) enum PieceError {
+pub(super) enum FileToBlockError {
     /// The file can't be read.
     #[error("reading")]
     Io {
@@ -143,7 +143,7 @@ pub(super) fn read(
     files: InputFiles,
     chunk: Option<u64>,
     hash: HashCode,
-    take: impl FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>,
+    take: impl FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), ReceiverClosed>,
 ) -> Result<(), ReceiverClosed> {
     let mut unnamed = UnhashedPieces { hash, pieces: Vec::new(), bytes: 0, take };
     files.sources.into_iter().try_for_each(|source| read_source(source, chunk, &mut unnamed))?;
@@ -159,7 +159,7 @@ struct UnhashedPieces<F> {
     take: F,
 }
 
-impl<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>> UnhashedPieces<F> {
+impl<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), ReceiverClosed>> UnhashedPieces<F> {
     fn add(&mut self, source: String, offset: u64, bytes: Vec<u8>) -> Result<(), ReceiverClosed> {
         self.bytes += bytes.len();
         self.pieces.push((source, offset, bytes));
@@ -175,13 +175,13 @@ impl<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>> Unha
         named.try_for_each(|((source, offset), block)| (self.take)(Ok(FilePiece { source, offset, block })))
     }
 
-    fn fail(&mut self, error: PieceError) -> Result<(), ReceiverClosed> {
+    fn fail(&mut self, error: FileToBlockError) -> Result<(), ReceiverClosed> {
         self.name_all()?;
         (self.take)(Err(error))
     }
 }
 
-fn read_source<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>>(
+fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), ReceiverClosed>>(
     source: InputSource,
     chunk: Option<u64>,
     unnamed: &mut UnhashedPieces<F>,
@@ -189,20 +189,22 @@ fn read_source<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClo
     let is_stdin = matches!(source, InputSource::Stdin);
     let (name, opened): (_, io::Result<Box<dyn Read>>) = match source {
         InputSource::File(path) => (path.display().to_string(), File::open(path).map(|file| Box::new(file) as _)),
-        InputSource::NoFile(path) => return unnamed.fail(PieceError::NoFile { name: path.display().to_string() }),
+        InputSource::NoFile(path) => {
+            return unnamed.fail(FileToBlockError::NoFile { name: path.display().to_string() });
+        }
         InputSource::Unreadable(path, error) => (path.display().to_string(), Err(error)),
         InputSource::Stdin => ("-".to_owned(), Ok(Box::new(io::stdin().lock()))),
     };
     let mut reader = match opened {
         Ok(reader) => reader,
-        Err(source) => return unnamed.fail(PieceError::Io { name, source }),
+        Err(source) => return unnamed.fail(FileToBlockError::Io { name, source }),
     };
     let piece_bytes = chunk.unwrap_or(u64::MAX).min(u64::from(BLOCK_BYTES_MAX));
     let mut offset = 0;
     loop {
         let mut bytes = Vec::new();
         if let Err(source) = reader.by_ref().take(piece_bytes).read_to_end(&mut bytes) {
-            return unnamed.fail(PieceError::Io { name, source });
+            return unnamed.fail(FileToBlockError::Io { name, source });
         }
         let length = bytes.len() as u64;
         // An empty file is one empty block. At the end of any other file, no further block follows.
@@ -210,7 +212,7 @@ fn read_source<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClo
             return Ok(());
         }
         if chunk.is_none() && length == piece_bytes && !is_at_end(&mut reader) {
-            return unnamed.fail(PieceError::TooLong { name });
+            return unnamed.fail(FileToBlockError::TooLong { name });
         }
         unnamed.add(name.clone(), offset, bytes)?;
         if is_stdin {
@@ -229,7 +231,7 @@ fn is_at_end(reader: &mut dyn Read) -> bool {
     !matches!(reader.read(&mut [0]), Ok(1))
 }
 
-impl PieceError {
+impl FileToBlockError {
     /// The file.
     pub(super) fn source_name(&self) -> &str {
         match self {

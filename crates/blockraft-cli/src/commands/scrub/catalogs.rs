@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, Client, InspectError};
+use blockraft_client::{AuditFinding, CatalogAlarm, CatalogAudit, CatalogAuditScope, Client, InspectStorageError};
 use blockraft_types::NodeId;
 use clap::Args;
 use futures::future::join_all;
@@ -13,7 +13,7 @@ use crate::commands::status::responses::{QueriedMember, leads};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
-pub(super) struct CatalogArguments {
+pub(super) struct CompareCatalogsArguments {
     /// Also check each member's holds (the reference counts that protect pinned blocks) by recomputing them from pins
     /// and links
     #[arg(long, conflicts_with = "node")]
@@ -26,16 +26,16 @@ pub(super) struct CatalogArguments {
 
 /// The result of a finished catalog comparison.
 pub(super) struct CatalogComparisonResult {
-    scope: AuditScope,
-    audit: Result<CatalogAudit, InspectError>,
+    scope: CatalogAuditScope,
+    audit: Result<CatalogAudit, InspectStorageError>,
 }
 
-impl CatalogArguments {
+impl CompareCatalogsArguments {
     pub(super) async fn compare(&self, client: &Client, members: &[QueriedMember]) -> CatalogComparisonResult {
         let scope = match (self.holds, self.accept_counts) {
-            (true, _) => AuditScope::Holds,
-            (false, true) => AuditScope::AcceptCounts,
-            (false, false) => AuditScope::Digests,
+            (true, _) => CatalogAuditScope::Holds,
+            (false, true) => CatalogAuditScope::AcceptCounts,
+            (false, false) => CatalogAuditScope::Digests,
         };
         let mut reached: Vec<_> = members.iter().filter(|(_, status)| status.is_ok()).collect();
         reached.sort_by_key(|(_, status)| !leads(status));
@@ -43,15 +43,19 @@ impl CatalogArguments {
         let mut audit = follow(client, &reached, scope).await;
         // The majority may be wrong, and a rebuild would then replace the only intact catalog.
         if audit.as_ref().is_ok_and(|audit| has_difference(audit) && !has_recount(audit)) {
-            audit = follow(client, &reached, AuditScope::Holds).await.or(audit);
+            audit = follow(client, &reached, CatalogAuditScope::Holds).await.or(audit);
         }
         CatalogComparisonResult { scope, audit }
     }
 }
 
 /// Begins a comparison at the first node, and waits while one of the nodes works on it.
-async fn follow(client: &Client, nodes: &[NodeId], scope: AuditScope) -> Result<CatalogAudit, InspectError> {
-    let mut audit = client.begin_catalog_audit(*nodes.first().ok_or(InspectError::UnknownNode)?, scope).await?;
+async fn follow(
+    client: &Client,
+    nodes: &[NodeId],
+    scope: CatalogAuditScope,
+) -> Result<CatalogAudit, InspectStorageError> {
+    let mut audit = client.begin_catalog_audit(*nodes.first().ok_or(InspectStorageError::UnknownNode)?, scope).await?;
     let awaited = |audit: &CatalogAudit| {
         nodes.iter().filter(|node| audit.members.contains(&(**node, AuditFinding::Awaited))).count()
     };
@@ -133,7 +137,7 @@ impl CatalogComparisonResult {
     fn read(&self, node: NodeId) -> Result<(String, Option<u64>), String> {
         let audit = self.audit.as_ref().map_err(ToString::to_string)?;
         let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
-            Some(AuditFinding::Read { faults: None, .. }) if self.scope == AuditScope::Holds => {
+            Some(AuditFinding::Read { faults: None, .. }) if self.scope == CatalogAuditScope::Holds => {
                 "another comparison interrupted the recount; scrub again"
             }
             Some(AuditFinding::Read { digest, faults }) => {
@@ -155,7 +159,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+    use blockraft_client::{AuditFinding, CatalogAlarm, CatalogAudit, CatalogAuditScope};
     use blockraft_types::NodeId;
 
     use super::CatalogComparisonResult;
@@ -165,7 +169,7 @@ mod tests {
         let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
         let mut audit = CatalogAudit::default();
         (audit.members, audit.alarm) = (vec![(NodeId(1), read(1, 0)), (NodeId(2), read(digest, faults))], alarm);
-        let catalogs = CatalogComparisonResult { scope: AuditScope::Holds, audit: Ok(audit) };
+        let catalogs = CatalogComparisonResult { scope: CatalogAuditScope::Holds, audit: Ok(audit) };
         (catalogs.state(NodeId(2)), catalogs.is_intact())
     }
 

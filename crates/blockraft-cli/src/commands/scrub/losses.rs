@@ -12,7 +12,7 @@ use futures::future::join_all;
 
 use crate::commands::cluster_config;
 use crate::commands::pin::failure;
-use crate::exit::{CommandError, Exit};
+use crate::exit::{CliExitCode, CommandError};
 
 #[derive(Debug, Default)]
 pub(super) struct LostBlocks {
@@ -145,7 +145,7 @@ impl LostBlocks {
             return Ok(());
         }
         let message = format!("the search stopped at its limit of {STEPS_MAX} blocks, pins and references");
-        Err(CommandError::new(Exit::Failed, message))
+        Err(CommandError::new(CliExitCode::Failed, message))
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use blockraft_client::internal::reports::observe;
 pub(crate) use blockraft_client::internal::reports::{QueriedMember, group, leads, of_leader, of_node, reports};
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
+use blockraft_client::{BucketPhase, BucketStatus, Client, PutStageLatencies};
 use blockraft_protocol::health::{ClusterObservations, NodeNames};
 use blockraft_server::backup::last_backup_lacks_keys;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
@@ -28,7 +28,7 @@ pub(crate) struct StatusResponses {
     /// The number of days until the certificate of each responding node expires.
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
     /// The times of the stages of puts, as far as reported.
-    pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
+    pub(crate) put_times: BTreeMap<NodeId, PutStageLatencies>,
     pub(crate) seen: ClusterObservations,
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,

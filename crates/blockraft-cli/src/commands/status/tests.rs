@@ -1,7 +1,7 @@
 use blockraft_client::{MemberAddress, NodeStatus};
-use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, QuorumReserve};
+use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, QuorumSafetyMargin};
 use blockraft_protocol::health::NodeNames;
-use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
+use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostLogTail, NodeId, Position, Role, Term};
 use serde_json::json;
 
 use super::{object, remarks};
@@ -34,7 +34,7 @@ fn node(group: GroupStatus) -> NodeStatus {
 fn a_node_that_lost_the_end_of_its_log_is_said_to_give_no_vote() {
     let well = follower();
     assert_eq!(remarks(&well, &NodeNames::default()), [""; 0]);
-    let lost = GroupStatus { lost_tail: Some(LostTail { term: Term(4), index: LogIndex(37) }), ..follower() };
+    let lost = GroupStatus { lost_tail: Some(LostLogTail { term: Term(4), index: LogIndex(37) }), ..follower() };
     let said = remarks(&lost, &NodeNames::default());
     assert!(said[0].contains("does not vote") && said[0].contains("entry 37"), "{said:?}");
 
@@ -54,15 +54,15 @@ fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
         payload_lag_bytes: Some(5 << 30),
     };
     let leader = |reserve| GroupStatus { reserve, members: vec![member], ..follower() };
-    let said = remarks(&leader(Some(QuorumReserve::Short { far: vec![NodeId(3)] })), &NodeNames::default());
+    let said = remarks(&leader(Some(QuorumSafetyMargin::Short { far: vec![NodeId(3)] })), &NodeNames::default());
     assert!(said[0].ends_with("node 3 (lacks 20 entries, 5.0 GiB at most)"), "{said:?}");
-    for fine in [None, Some(QuorumReserve::Enough), Some(QuorumReserve::Impossible)] {
+    for fine in [None, Some(QuorumSafetyMargin::Enough), Some(QuorumSafetyMargin::Impossible)] {
         assert_eq!(remarks(&leader(fine), &NodeNames::default()), [""; 0]);
     }
 
     let node_1 = MemberAddress { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
     let far = |reserve| object(&node_1, &Ok(node(leader(reserve))), 40)["far"].clone();
-    assert_eq!(far(Some(QuorumReserve::Short { far: vec![NodeId(3)] })), json!([3]));
-    assert_eq!(far(Some(QuorumReserve::Enough)), json!([]));
+    assert_eq!(far(Some(QuorumSafetyMargin::Short { far: vec![NodeId(3)] })), json!([3]));
+    assert_eq!(far(Some(QuorumSafetyMargin::Enough)), json!([]));
     assert_eq!(far(None), json!(null));
 }

@@ -5,7 +5,7 @@ use blockraft_test_inputs::check_parser;
 use serde_json::{Map, Value, json};
 
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
-use crate::migration::json_objects::JsonObjects;
+use crate::migration::json_objects::JsonObjectReader;
 use crate::migration::pinset::{fill, list};
 
 fn pins(text: impl AsRef<[u8]>) -> Vec<ForeignPin> {
@@ -46,10 +46,10 @@ fn invalid_bytes_never_change_a_name() {
     let start = "\u{feff}\n{\"cid\":\"a\",\"name\":\"";
     let units = start.encode_utf16().chain([0xd800]).chain("\"}".encode_utf16());
     let utf16: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
-    assert!(JsonObjects::new(&utf16[..]).unwrap().next().unwrap_err().to_string().starts_with("line 2 "));
+    assert!(JsonObjectReader::new(&utf16[..]).unwrap().next().unwrap_err().to_string().starts_with("line 2 "));
 
     let latin1 = [start.as_bytes(), b"\xe9\"}"].concat();
-    let (_, object) = JsonObjects::new(&latin1[..]).unwrap().next().unwrap().unwrap();
+    let (_, object) = JsonObjectReader::new(&latin1[..]).unwrap().next().unwrap().unwrap();
     assert!(object.contains(&0xe9) && serde_json::from_slice::<Value>(&object).is_err());
 }
 
@@ -147,7 +147,7 @@ fn mutated_pinsets_are_cut_into_the_objects_of_a_valid_array() {
     let array = json!([{ "cid": "a", "name": "ä🦀 }\"{\\" }, { "cid": { "/": "b" }, "metadata": {} }]);
     let utf16 = format!("\u{feff}{array}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     check_parser(&[array.to_string().into_bytes(), format!("{array:#}").into_bytes(), utf16], |bytes| {
-        let mut objects = JsonObjects::new(bytes).unwrap();
+        let mut objects = JsonObjectReader::new(bytes).unwrap();
         let mut texts = Vec::new();
         while let Ok(Some((_, text))) = objects.next() {
             texts.push(text);

@@ -8,13 +8,13 @@ use std::time::Duration;
 use blockraft_blocks::{Block, Codec, HashCode};
 
 use crate::migration::rpc::KuboRpc;
-use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources, OnSilence};
+use crate::migration::sources::{BlockSearch, FetchFailure, KuboSources, UnresponsiveKuboPolicy};
 
 #[tokio::test]
 async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin() {
     let rpc = KuboRpc::new("http://127.0.0.1:1").unwrap();
     let sources = KuboSources::new(&[rpc.clone(), rpc], 1);
-    let search = BlockSearch::new(OnSilence::Wait);
+    let search = BlockSearch::new(UnresponsiveKuboPolicy::Wait);
     let slow = 0;
     let quick = 1;
     let first = || sources.order(&search)[0].0;
@@ -66,7 +66,7 @@ async fn each_call_names_why_a_server_is_unusable() {
     ] {
         let rpc = server(move |_| response.clone());
         let sources = KuboSources::new(std::slice::from_ref(&rpc), 100);
-        let miss = sources.block(&cid, &BlockSearch::new(OnSilence::Wait)).await.unwrap_err();
+        let miss = sources.block(&cid, &BlockSearch::new(UnresponsiveKuboPolicy::Wait)).await.unwrap_err();
         assert_eq!(matches!(miss, FetchFailure::AllGone(_)), is_gone, "{miss:?}");
         let listing = rpc.pins("direct", &mut Vec::<u8>::new()).await.unwrap_err();
         for text in [format!("{miss:?}"), listing.to_string(), rpc.mutable_root().await.unwrap_err().to_string()] {
@@ -82,7 +82,8 @@ async fn a_server_that_hangs_up_is_gone_unless_it_supplies_another_block() {
     for is_alive in [false, true] {
         let rpc = server(move |head| if is_alive && head.contains("bafkqaaa") { http(200, "") } else { String::new() });
         let cid = Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW);
-        let miss = KuboSources::new(&[rpc], 1).block(&cid, &BlockSearch::new(OnSilence::Wait)).await.unwrap_err();
+        let miss =
+            KuboSources::new(&[rpc], 1).block(&cid, &BlockSearch::new(UnresponsiveKuboPolicy::Wait)).await.unwrap_err();
         assert_eq!(matches!(miss, FetchFailure::AllGone(_)), !is_alive, "{miss:?}");
     }
 }

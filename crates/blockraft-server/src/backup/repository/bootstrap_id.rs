@@ -10,7 +10,7 @@
 //! come from several bootstraps, and count as a separate one. Checkpoints need no number, because each attachment has
 //! its own prefix.
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::manifest::BackupManifest;
 
@@ -34,4 +34,4 @@ pub(crate) fn continues(one: &BackupManifest, next: &BackupManifest) -> bool {
 ///
 /// A [`BackupSource`](crate::backup::repository::BackupSource) sets it once, before a dump: to the time of the
 /// cluster's last backup, or without one to a random number.
-pub const BOOTSTRAP_ID_REFERENCE: &str = Reserved::Formation.prefix();
+pub const BOOTSTRAP_ID_REFERENCE: &str = ReservedReferenceKind::Formation.prefix();

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::tiering::{DumpMerger, MergeStep};
+use blockraft_catalog::tiering::{DumpMergeStep, DumpMerger};
 use blockraft_node_core::packs::chunk::{frame, key, take_page};
 use blockraft_node_core::packs::layout::read;
 use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer, digest};
@@ -62,9 +62,9 @@ pub(crate) fn pages<'a>(
         stream::try_unfold((DumpMerger::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
             loop {
                 match merge.step().map_err(newer)? {
-                    MergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
-                    MergeStep::Page(page) => return Ok(Some((page, (merge, layers)))),
-                    MergeStep::End => return Ok(None),
+                    DumpMergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
+                    DumpMergeStep::Page(page) => return Ok(Some((page, (merge, layers)))),
+                    DumpMergeStep::End => return Ok(None),
                 }
             }
         });

@@ -12,16 +12,16 @@ use tokio::sync::mpsc;
 
 use crate::backup::repository::catalog_chunks::DumpSpool;
 use crate::backup::repository::clock::now;
-use crate::backup::repository::dry_import::DryImport;
+use crate::backup::repository::dry_import::DumpPageValidator;
 use crate::backup::repository::entries::{BlockEntry, EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory};
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
 use crate::backup::repository::lock::{LockPurpose, RepositoryLock};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{PackWriter, UploadCheck};
-use crate::backup::repository::recheck::RecheckReport;
+use crate::backup::repository::pack_writer::{PackUploadCheck, PackWriter};
+use crate::backup::repository::recheck::PackRecheckReport;
 use crate::backup::repository::restore::OnMissingBlocks;
-use crate::backup::repository::source::{BackupSource, SourcePage};
+use crate::backup::repository::source::{BackupSource, BackupSourcePage};
 use crate::backup::repository::swarm_keys::KeyStore;
 use crate::backup::repository::{bootstrap_id, lineage, omitted_keys};
 
@@ -95,12 +95,12 @@ impl Repository {
         let mut written_bytes = 0;
         let mut missed = EntrySorter::new(SortKey::Name)?.finish()?;
         let start = source.time().await.unwrap_or_else(now);
-        let RecheckReport { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
+        let PackRecheckReport { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
             self.recheck(start).await?;
         for _ in 0..PASSES_MAX {
             let inventory = match loaded.take() {
                 Some(inventory) => inventory,
-                None => PackInventory::load(&self.store, IndexAccess::Write).await?,
+                None => PackInventory::load(&self.store, RebuiltIndexPolicy::Write).await?,
             };
             let time = source.time().await.unwrap_or_else(now);
             let Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking }) =
@@ -170,7 +170,7 @@ impl Repository {
             Ok::<_, BackupError>(())
         };
         let packing = async move {
-            let mut packs = PackWriter::new(&self.store, UploadCheck::Acknowledged);
+            let mut packs = PackWriter::new(&self.store, PackUploadCheck::Acknowledged);
             let mut bytes = 0;
             let mut missing = EntrySorter::new(SortKey::Name)?;
             while let Some(blocks) = response_receiver.recv().await {
@@ -215,13 +215,13 @@ async fn read_dump(
     let mut state = None;
     let mut bootstrap_id = None;
     let mut ancestors = BTreeMap::new();
-    let mut import = DryImport::new();
+    let mut import = DumpPageValidator::new();
     let mut ipns_keys = Vec::new();
     for number in 0.. {
         let bytes = match source.page(number).await.map_err(BackupError::Source)? {
-            SourcePage::Next(bytes) => bytes,
-            SourcePage::End => break,
-            SourcePage::Lost => return Ok(None),
+            BackupSourcePage::Next(bytes) => bytes,
+            BackupSourcePage::End => break,
+            BackupSourcePage::Lost => return Ok(None),
         };
         let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
         import.put(&page).map_err(BackupError::InconsistentSource)?;

@@ -9,9 +9,9 @@ use blockraft_types::{ChainDigest, GroupId};
 use crate::backup::repository::error::ErrorSource;
 
 /// Checks the pages of one dump, in constant memory.
-pub(crate) struct DryImport(DumpImporter<NullTable>);
+pub(crate) struct DumpPageValidator(DumpImporter<NullTable>);
 
-impl DryImport {
+impl DumpPageValidator {
     pub(crate) fn new() -> Self {
         let catalog = Catalog::open(NullTable, GroupId(0), CHAIN).expect("an empty table opens");
         Self(DumpImporter::new(catalog.importer()))

@@ -19,7 +19,7 @@ use futures::TryStreamExt;
 
 use crate::backup::repository::entries::{EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory};
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
 use crate::backup::repository::omitted_keys;
 use crate::backup::repository::opened::Repository;
 use crate::backup::repository::points::read_manifest;
@@ -28,7 +28,7 @@ use crate::backup::repository::restore::{MissingBlocks, OnMissingBlocks};
 /// The options of [`Repository::newest_intact`].
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct IntactSearchOptions {
+pub struct IntactBackupSearchOptions {
     /// Ignores the states that were saved after the one with this id.
     pub up_to: Option<String>,
     /// Ends the search at the first state that isn't beyond this log position.
@@ -60,7 +60,7 @@ pub(crate) struct UnrecoverableBlocks {
 }
 
 /// The damage that a search has found. Thousands of points may share it, and their catalogs needn't be read.
-struct KnownDamage {
+struct KnownBackupDamage {
     /// The stored chunks, without those that turned out to be damaged.
     chunks: BTreeMap<String, u64>,
     /// For each epoch, a missing block. The epoch's earlier states contain it too, back to its log index.
@@ -69,18 +69,18 @@ struct KnownDamage {
 
 impl Repository {
     /// The newest checkpoint or restore point that can be restored. Ignores ordinary backups, and
-    /// [discarded](crate::backup::repository::HistoryForks::is_discarded) states other than [`IntactSearchOptions::up_to`]. Writes nothing.
+    /// [discarded](crate::backup::repository::HistoryForks::is_discarded) states other than [`IntactBackupSearchOptions::up_to`]. Writes nothing.
     ///
     /// # Errors
     /// The store failed, or a newer release wrote a state. Damage is a result, not an error.
-    pub async fn newest_intact(&self, search: &IntactSearchOptions) -> Result<NewestIntactState, BackupError> {
+    pub async fn newest_intact(&self, search: &IntactBackupSearchOptions) -> Result<NewestIntactState, BackupError> {
         self.search(search, None).await
     }
 
     /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
     pub(crate) async fn search(
         &self,
-        search: &IntactSearchOptions,
+        search: &IntactBackupSearchOptions,
         mut copies: Option<SortedEntries>,
     ) -> Result<NewestIntactState, BackupError> {
         // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
@@ -95,7 +95,7 @@ impl Repository {
             manifests.extend(list(&*self.store, directory, name).await?);
         }
         let chunks = list(&*self.store, CATALOGS, chunk::listed_key).await?;
-        let mut findings = KnownDamage { chunks, blocks: BTreeMap::new() };
+        let mut findings = KnownBackupDamage { chunks, blocks: BTreeMap::new() };
         let mut intact = NewestIntactState::default();
         while let Some(((id, directory), length)) = manifests.pop_last() {
             let checked = match read_manifest(&*self.store, directory, &id, length).await? {
@@ -127,7 +127,7 @@ impl Repository {
         state: &BackupManifest,
         copies: &SortedEntries,
         on_missing: OnMissingBlocks,
-        findings: &mut KnownDamage,
+        findings: &mut KnownBackupDamage,
     ) -> Result<(), BackupError> {
         if let Some(key) = state.missing_chunk(&findings.chunks) {
             return Err(BackupError::Damaged { id: state.id.clone(), key });
@@ -167,8 +167,8 @@ impl Repository {
         Ok(missing)
     }
 
-    async fn good_copies(&self, search: &IntactSearchOptions) -> Result<SortedEntries, BackupError> {
-        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
+    async fn good_copies(&self, search: &IntactBackupSearchOptions) -> Result<SortedEntries, BackupError> {
+        let inventory = PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?;
         if search.reads_blocks {
             self.intact_copies(&inventory, &mut BTreeSet::new()).await
         } else {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_node_core::packs::index::Index;
-use blockraft_node_core::packs::layout::{FormatError, INDEXES, PACKS, PackId, list, read};
+use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackFormatError, PackId, list, read};
 use blockraft_node_core::packs::pack::scan;
 use blockraft_objects::ObjectStore;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -33,13 +33,16 @@ pub(crate) struct StoredPack {
 
 /// Whether a rebuilt index is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IndexAccess {
+pub(crate) enum RebuiltIndexPolicy {
     Read,
     Write,
 }
 
 impl PackInventory {
-    pub(crate) async fn load(store: &Arc<dyn ObjectStore>, access: IndexAccess) -> Result<Arc<Self>, BackupError> {
+    pub(crate) async fn load(
+        store: &Arc<dyn ObjectStore>,
+        access: RebuiltIndexPolicy,
+    ) -> Result<Arc<Self>, BackupError> {
         let packs = list(&**store, PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
         let mut indexes = list(&**store, INDEXES, PackId::parse).await?;
         let pack = |(id, bytes)| StoredPack { id, bytes, index_bytes: indexes.remove(&id).unwrap_or(0) };
@@ -54,8 +57,8 @@ impl PackInventory {
         while let Some((group, pack, bytes)) = stored.try_next().await? {
             let index = match Index::decode(&bytes) {
                 Ok(index) => index,
-                Err(FormatError::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
-                Err(FormatError::Damaged) => {
+                Err(PackFormatError::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
+                Err(PackFormatError::Damaged) => {
                     // A run that was killed leaves packs without an index.
                     damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
                     rebuild(&**store, pack, access).await?
@@ -76,10 +79,10 @@ impl PackInventory {
     }
 }
 
-async fn rebuild(store: &dyn ObjectStore, pack: StoredPack, access: IndexAccess) -> Result<Index, BackupError> {
+async fn rebuild(store: &dyn ObjectStore, pack: StoredPack, access: RebuiltIndexPolicy) -> Result<Index, BackupError> {
     let Some(bytes) = read(store, &pack.id.pack_key(), 0..pack.bytes).await? else { return Ok(Index::default()) };
     let index = scan(&bytes);
-    if access == IndexAccess::Write {
+    if access == RebuiltIndexPolicy::Write {
         store.put(&pack.id.index_key(), index.encode()).await?;
     }
     Ok(index)

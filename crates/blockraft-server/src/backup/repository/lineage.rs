@@ -4,7 +4,7 @@
 //! keep. Each manifest copies these references from its dump, so the link survives when the backups in between are
 //! pruned. The bootstrap id is restored too, so all related clusters share it.
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::manifest::BackupManifest;
 use blockraft_types::Position;
@@ -25,4 +25,4 @@ pub(crate) fn descends(one: &BackupManifest, next: &BackupManifest) -> bool {
 
 /// The prefix of the references that become [`BackupManifest::ancestors`]. The cluster's id follows, and the
 /// [record](blockraft_catalog::ReferenceTarget::record) is the position.
-pub(crate) const ANCESTOR_REFERENCES: &str = Reserved::Ancestor.prefix();
+pub(crate) const ANCESTOR_REFERENCES: &str = ReservedReferenceKind::Ancestor.prefix();

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node_core::packs::layout::{PackId, read};
 use blockraft_objects::ObjectError;
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{PackInventory, StoredPack};
 use crate::backup::repository::pack_reader::{SpanBlocks, joins_span};
 
-pub(crate) struct NamedBlocks {
+pub(crate) struct CatalogReferencedBlocks {
     inventory: Arc<PackInventory>,
     /// The page that was used last comes first.
     pages: Mutex<VecDeque<((PackId, u64), SharedPageRead)>>,
@@ -28,7 +28,7 @@ pub(crate) struct NamedBlocks {
 /// Any reader drives the request, since a caller may leave one read unpolled while it awaits another.
 type SharedPageRead = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
 
-impl NamedBlocks {
+impl CatalogReferencedBlocks {
     pub(crate) fn new(inventory: Arc<PackInventory>) -> Self {
         Self { inventory, pages: Mutex::default() }
     }
@@ -103,22 +103,29 @@ impl NamedBlocks {
 }
 
 #[async_trait]
-impl BlockAccess for NamedBlocks {
-    async fn put_blocks(&self, _: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        Err(AccessError::new("putting blocks into a backup", std::io::Error::from(std::io::ErrorKind::Unsupported)))
+impl BlockAccess for CatalogReferencedBlocks {
+    async fn put_blocks(&self, _: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
+        Err(BlockAccessError::new(
+            "putting blocks into a backup",
+            std::io::Error::from(std::io::ErrorKind::Unsupported),
+        ))
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        self.get(names).await.map_err(|error| AccessError::new("reading the backup", error))
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
+        self.get(names).await.map_err(|error| BlockAccessError::new("reading the backup", error))
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let has = |name| self.inventory.copies.find(name).map(|copies| !copies.is_empty());
-        names.iter().map(has).collect::<Result<_, _>>().map_err(|error| AccessError::new("reading the backup", error))
+        names
+            .iter()
+            .map(has)
+            .collect::<Result<_, _>>()
+            .map_err(|error| BlockAccessError::new("reading the backup", error))
     }
 }
 
-impl fmt::Debug for NamedBlocks {
+impl fmt::Debug for CatalogReferencedBlocks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.inventory.fmt(f)
     }

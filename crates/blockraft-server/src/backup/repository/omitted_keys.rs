@@ -1,13 +1,13 @@
 //! The IPNS keys that a backup without keys leaves out. The catalog has a record for each, so no member is asked.
 
-use blockraft_catalog::Reserved;
+use blockraft_catalog::ReservedReferenceKind;
 use blockraft_catalog::dump::DumpPage;
 
 /// The names of the keys that this page records.
 pub(crate) fn on_page(page: &DumpPage) -> Vec<String> {
     let references = page.references().unwrap_or_default().into_iter();
-    let records = references.filter(|(label, _)| label.starts_with(Reserved::IpnsKey.prefix()));
-    // The layout of `KeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
+    let records = references.filter(|(label, _)| label.starts_with(ReservedReferenceKind::IpnsKey.prefix()));
+    // The layout of `IssuedKeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
     let records = records.filter_map(|(_, reference)| reference.target.record::<(String, bool)>().ok());
     records.filter(|(_, is_deleted)| !is_deleted).map(|(name, _)| name).collect()
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::layout::{FormatError, MANIFESTS, list, read};
+use blockraft_node_core::packs::layout::{MANIFESTS, PackFormatError, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::dry_import::DryImport;
+use crate::backup::repository::dry_import::DumpPageValidator;
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::histories::HistoryForks;
 use crate::backup::repository::outage_retry::OutageRetry;
@@ -121,10 +121,10 @@ impl Repository {
         while let Some((id, bytes)) = stored.try_next().await? {
             match BackupManifest::decode(&id, &bytes) {
                 Ok(backup) => listing.backups.push(backup),
-                Err(FormatError::Newer) => {
+                Err(PackFormatError::Newer) => {
                     listing.unreadable.push((id.clone(), BackupError::Newer { key: manifest::key(&id) }));
                 }
-                Err(FormatError::Damaged) => {
+                Err(PackFormatError::Damaged) => {
                     listing.unreadable.push((id.clone(), BackupError::Damaged { key: manifest::key(&id), id }));
                 }
             }
@@ -235,7 +235,7 @@ impl Repository {
         backup: &'a BackupManifest,
     ) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         let rejected = move |source| BackupError::Inconsistent { id: backup.id.clone(), source };
-        let start = (self.catalog(backup), DryImport::new());
+        let start = (self.catalog(backup), DumpPageValidator::new());
         let checked = stream::try_unfold(start, move |(mut pages, mut import)| async move {
             match pages.try_next().await? {
                 Some(page) => import.put(&page).map(|()| Some((page, (pages, import)))).map_err(rejected),

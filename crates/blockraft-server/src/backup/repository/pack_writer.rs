@@ -12,7 +12,7 @@ use crate::backup::repository::error::BackupError;
 
 pub(crate) struct PackWriter {
     store: Arc<dyn ObjectStore>,
-    check: UploadCheck,
+    check: PackUploadCheck,
     open: Option<OpenPack>,
     uploads: JoinSet<Result<(), BackupError>>,
     /// The bytes of all closed packs and their indexes.
@@ -21,14 +21,14 @@ pub(crate) struct PackWriter {
 
 /// When a pack counts as stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum UploadCheck {
+pub(crate) enum PackUploadCheck {
     Acknowledged,
     /// The pack is read back and compared. Used for blocks whose other copy is about to be removed.
     ReadBack,
 }
 
 impl PackWriter {
-    pub(crate) fn new(store: &Arc<dyn ObjectStore>, check: UploadCheck) -> Self {
+    pub(crate) fn new(store: &Arc<dyn ObjectStore>, check: PackUploadCheck) -> Self {
         Self { store: Arc::clone(store), check, open: None, uploads: JoinSet::new(), bytes: 0 }
     }
 
@@ -60,7 +60,7 @@ impl PackWriter {
             self.uploads.spawn(async move {
                 let key = id.pack_key();
                 // An unshared pack is encrypted in place.
-                let expected = (check == UploadCheck::ReadBack).then(|| pack.clone());
+                let expected = (check == PackUploadCheck::ReadBack).then(|| pack.clone());
                 store.put(&key, pack).await?;
                 if let Some(pack) = expected
                     && read(&*store, &key, 0..pack.len() as u64).await? != Some(pack)

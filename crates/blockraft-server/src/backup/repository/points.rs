@@ -1,6 +1,6 @@
 //! The restore points in a cluster's prefix. There are many, so only single manifests are read.
 
-use blockraft_node_core::packs::layout::{FormatError, POINTS, list, read};
+use blockraft_node_core::packs::layout::{POINTS, PackFormatError, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 
@@ -31,7 +31,7 @@ pub(crate) async fn read_manifest(
     let key = format!("{directory}/{id}");
     let Some(bytes) = read(store, &key, 0..length).await? else { return Ok(None) };
     Ok(Some(BackupManifest::decode(id, &bytes).map_err(|error| match error {
-        FormatError::Newer => BackupError::Newer { key },
-        FormatError::Damaged => BackupError::Damaged { id: id.to_owned(), key },
+        PackFormatError::Newer => BackupError::Newer { key },
+        PackFormatError::Damaged => BackupError::Damaged { id: id.to_owned(), key },
     })))
 }

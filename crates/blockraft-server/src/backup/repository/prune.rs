@@ -13,10 +13,10 @@ use futures::TryStreamExt;
 use crate::backup::repository::clock::now;
 use crate::backup::repository::entries::{EntrySorter, SortKey, SortedEntries};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy, StoredPack};
 use crate::backup::repository::lock::{LockPurpose, RepositoryLock, require_unlocked};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{PackWriter, UploadCheck};
+use crate::backup::repository::pack_writer::{PackUploadCheck, PackWriter};
 use crate::backup::repository::retention::RetentionPolicy;
 use crate::backup::repository::swarm_keys;
 
@@ -59,7 +59,7 @@ impl Repository {
         self.refuse_bucket().await?;
         let (kept, pruned) = self.select(retention).await?;
         require_unlocked(&*self.store, self.lock_lifetime).await?;
-        self.prepare_prune(&kept, IndexAccess::Read).await?;
+        self.prepare_prune(&kept, RebuiltIndexPolicy::Read).await?;
         Ok(pruned)
     }
 
@@ -82,7 +82,8 @@ impl Repository {
         lock: &RepositoryLock<'_>,
     ) -> Result<PruneReport, BackupError> {
         let (kept, pruned) = self.select(retention).await?;
-        let (inventory, PrunePlan { unused, rewritten, moved }) = self.prepare_prune(&kept, IndexAccess::Write).await?;
+        let (inventory, PrunePlan { unused, rewritten, moved }) =
+            self.prepare_prune(&kept, RebuiltIndexPolicy::Write).await?;
         for id in &pruned.removed {
             self.delete(lock, &manifest::key(id)).await?;
         }
@@ -122,7 +123,7 @@ impl Repository {
     async fn prepare_prune(
         &self,
         kept: &[BackupManifest],
-        access: IndexAccess,
+        access: RebuiltIndexPolicy,
     ) -> Result<(Arc<PackInventory>, PrunePlan), BackupError> {
         let inventory = PackInventory::load(&self.store, access).await?;
         let plan = plan(&inventory, &self.needed(&inventory, kept).await?)?;
@@ -153,7 +154,7 @@ impl Repository {
 
     /// Copies blocks into new packs, and returns the number of bytes written.
     async fn repack(&self, inventory: &Arc<PackInventory>, moved: &SortedEntries) -> Result<u64, BackupError> {
-        let mut packs = PackWriter::new(&self.store, UploadCheck::ReadBack);
+        let mut packs = PackWriter::new(&self.store, PackUploadCheck::ReadBack);
         let mut spans = inventory.spans(moved);
         let mut done = 0;
         while let Some(span) = spans.try_next().await? {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::read;
-use blockraft_node_core::packs::manifest::RecheckProgress;
+use blockraft_node_core::packs::manifest::PackRecheckProgress;
 use blockraft_node_core::packs::pack::scan;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
@@ -17,13 +17,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::backup::repository::entries::{BlockEntry, EntrySorter, SortKey};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy, StoredPack};
 use crate::backup::repository::opened::Repository;
 
 /// The result of [`Repository::recheck`].
-pub(crate) struct RecheckReport {
+pub(crate) struct PackRecheckReport {
     /// The progress to record in the new manifest.
-    pub(crate) record: RecheckProgress,
+    pub(crate) record: PackRecheckProgress,
     pub(crate) bytes: u64,
     /// The keys of the packs that have lost a block.
     pub(crate) damaged: Vec<String>,
@@ -33,7 +33,7 @@ pub(crate) struct RecheckReport {
 
 /// What to do about a pack that the store can't read, although the store has no outage and doesn't refuse the request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnUnreadable {
+pub(crate) enum UnreadablePackPolicy {
     Fail,
     /// Drops all the pack's blocks from its index, so that one bad sector doesn't prevent all further backups.
     DropBlocks,
@@ -41,10 +41,10 @@ pub(crate) enum OnUnreadable {
 
 impl Repository {
     /// Rereads the packs that are due at `time`, and those with an unexpected length. The caller holds a lock.
-    pub(crate) async fn recheck(&self, time: u64) -> Result<RecheckReport, BackupError> {
+    pub(crate) async fn recheck(&self, time: u64) -> Result<PackRecheckReport, BackupError> {
         let backups = self.list().await?.backups;
         let previous = backups.iter().filter_map(|backup| backup.recheck).max_by_key(|record| record.number);
-        let inventory = PackInventory::load(&self.store, IndexAccess::Write).await?;
+        let inventory = PackInventory::load(&self.store, RebuiltIndexPolicy::Write).await?;
         let (mut chosen, record) = share(&inventory.packs, previous, time);
         let known = BTreeSet::from_iter(inventory.damaged.iter().cloned());
         let mut damaged = BTreeSet::new();
@@ -58,9 +58,10 @@ impl Repository {
                 bytes += pack.bytes;
             }
         }
-        let has_changed = self.rewrite_indexes(&inventory, &chosen, OnUnreadable::DropBlocks, &mut damaged).await?;
+        let has_changed =
+            self.rewrite_indexes(&inventory, &chosen, UnreadablePackPolicy::DropBlocks, &mut damaged).await?;
         let inventory = (!has_changed).then_some(inventory);
-        Ok(RecheckReport { record, bytes, damaged: damaged.into_iter().collect(), inventory })
+        Ok(PackRecheckReport { record, bytes, damaged: damaged.into_iter().collect(), inventory })
     }
 
     /// Makes the index of each `chosen` pack list exactly its intact blocks, including blocks dropped by an earlier repair.
@@ -69,7 +70,7 @@ impl Repository {
         &self,
         inventory: &PackInventory,
         chosen: &BTreeSet<u64>,
-        on_unreadable: OnUnreadable,
+        on_unreadable: UnreadablePackPolicy,
         damaged: &mut BTreeSet<String>,
     ) -> Result<bool, BackupError> {
         let mut all = inventory.copies.cursor();
@@ -122,11 +123,11 @@ impl Repository {
 async fn read_pack(
     store: &dyn ObjectStore,
     pack: StoredPack,
-    on_unreadable: OnUnreadable,
+    on_unreadable: UnreadablePackPolicy,
 ) -> Result<Bytes, ObjectError> {
     let key = pack.id.pack_key();
     match read(store, &key, 0..pack.bytes).await {
-        Err(error) if on_unreadable == OnUnreadable::DropBlocks && may_be_damage(&error) => {}
+        Err(error) if on_unreadable == UnreadablePackPolicy::DropBlocks && may_be_damage(&error) => {}
         result => return result.map(Option::unwrap_or_default),
     }
     // The pack counts as damaged only if it fails again while the store can serve another object.
@@ -145,9 +146,9 @@ fn may_be_damage(error: &ObjectError) -> bool {
 /// The numbers of the packs that are due at `time`, and the record of that choice.
 pub(crate) fn share(
     packs: &[StoredPack],
-    previous: Option<RecheckProgress>,
+    previous: Option<PackRecheckProgress>,
     time: u64,
-) -> (BTreeSet<u64>, RecheckProgress) {
+) -> (BTreeSet<u64>, PackRecheckProgress) {
     let start = previous.map_or(0, |record| record.next);
     let seconds = previous.map_or(DAY_SECONDS, |record| record.time.abs_diff(time)).min(SHARE_SECONDS_MAX);
     let mut end = (seconds << u32::BITS).div_ceil(ROUND_SECONDS);
@@ -166,7 +167,7 @@ pub(crate) fn share(
         chosen.insert(group);
     }
     let number = previous.map_or(0, |record| record.number.saturating_add(1));
-    (chosen, RecheckProgress::new(number, time, start.wrapping_add(end as u32)))
+    (chosen, PackRecheckProgress::new(number, time, start.wrapping_add(end as u32)))
 }
 
 pub(crate) const DAY_SECONDS: u64 = 86_400;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node_core::packs::manifest::BackupManifest;
 use futures::TryStreamExt;
 
 use crate::backup::repository::entries::{EntrySorter, SortKey};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory};
-use crate::backup::repository::named_blocks::NamedBlocks;
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
+use crate::backup::repository::named_blocks::CatalogReferencedBlocks;
 use crate::backup::repository::opened::Repository;
 
 /// The blocks of a backup that have no good copy.
@@ -62,8 +62,8 @@ impl Repository {
         destination: &dyn BlockAccess,
         on_missing: OnMissingBlocks,
     ) -> Result<MissingBlocks, BackupError> {
-        let unwritten = |error: AccessError| BackupError::Destination(error.into());
-        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
+        let unwritten = |error: BlockAccessError| BackupError::Destination(error.into());
+        let inventory = PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?;
         let mut wanted = EntrySorter::new(SortKey::Location)?;
         let mut missing_blocks = MissingBlocks::default();
         let mut pages = self.catalog(backup);
@@ -100,6 +100,6 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn blocks(&self) -> Result<Arc<dyn BlockAccess>, BackupError> {
-        Ok(Arc::new(NamedBlocks::new(PackInventory::load(&self.store, IndexAccess::Read).await?)))
+        Ok(Arc::new(CatalogReferencedBlocks::new(PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?)))
     }
 }

@@ -21,7 +21,7 @@ pub trait BackupSource: Send + Sync {
     }
 
     /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
-    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource>;
+    async fn page(&mut self, number: u64) -> Result<BackupSourcePage, ErrorSource>;
 
     /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump, or
     /// that is lost for certain. A block that is out of reach for now is an error.
@@ -68,7 +68,7 @@ impl fmt::Debug for SwarmKey {
 /// The result of [`BackupSource::page`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum SourcePage {
+pub enum BackupSourcePage {
     /// An [encoded](blockraft_catalog::dump::DumpPage::encode) page.
     Next(Bytes),
     /// The dump has no more pages.

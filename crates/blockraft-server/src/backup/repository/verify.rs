@@ -6,11 +6,11 @@ use blockraft_node_core::packs::layout::{MANIFESTS, PACKS, list};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::intact::IntactSearchOptions;
-use crate::backup::repository::inventory::{IndexAccess, PackInventory};
+use crate::backup::repository::intact::IntactBackupSearchOptions;
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
 use crate::backup::repository::omitted_keys;
 use crate::backup::repository::opened::{Listing, Repository};
-use crate::backup::repository::recheck::OnUnreadable;
+use crate::backup::repository::recheck::UnreadablePackPolicy;
 use crate::backup::repository::restore::OnMissingBlocks;
 
 /// How much a verification does.
@@ -58,15 +58,15 @@ impl Repository {
         if backups.is_empty() && unreadable.is_empty() {
             return Err(BackupError::Empty);
         }
-        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
+        let inventory = PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?;
         let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
         let intact_entries = match depth {
             VerifyDepth::Names => inventory.copies.clone(),
             VerifyDepth::Blocks => self.intact_copies(&inventory, &mut damaged).await?,
             VerifyDepth::Repair => {
                 let all = (0..inventory.packs.len() as u64).collect();
-                self.rewrite_indexes(&inventory, &all, OnUnreadable::Fail, &mut damaged).await?;
-                PackInventory::load(&self.store, IndexAccess::Write).await?.copies.clone()
+                self.rewrite_indexes(&inventory, &all, UnreadablePackPolicy::Fail, &mut damaged).await?;
+                PackInventory::load(&self.store, RebuiltIndexPolicy::Write).await?.copies.clone()
             }
         };
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
@@ -106,7 +106,7 @@ impl Repository {
         let fallback = match results.iter().max_by_key(|(id, _)| id) {
             Some((id, Err(error))) if error.is_damage() => {
                 self.search(
-                    &IntactSearchOptions { up_to: Some(id.clone()), ..IntactSearchOptions::default() },
+                    &IntactBackupSearchOptions { up_to: Some(id.clone()), ..IntactBackupSearchOptions::default() },
                     Some(intact_entries),
                 )
                 .await?
@@ -123,9 +123,9 @@ impl Repository {
     /// As [`newest_intact`](Self::newest_intact).
     pub async fn whole_checkpoint(&self, depth: VerifyDepth) -> Result<Option<BackupManifest>, BackupError> {
         Ok(self
-            .newest_intact(&IntactSearchOptions {
+            .newest_intact(&IntactBackupSearchOptions {
                 reads_blocks: depth != VerifyDepth::Names,
-                ..IntactSearchOptions::default()
+                ..IntactBackupSearchOptions::default()
             })
             .await?
             .state)

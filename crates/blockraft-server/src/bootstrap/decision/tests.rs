@@ -5,7 +5,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::{BootstrapDecider, BootstrapStep, InquiryRound};
-use crate::bootstrap::inquiry::{EmptyMember, InquiryResponse, KnownMember, RunningMember};
+use crate::bootstrap::inquiry::{BootstrapInquiryResponse, KnownMember, RunningMember, UninitializedMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::bootstrap::secret::ClusterSecret;
 use crate::data_dir::NodeFile;
@@ -30,10 +30,10 @@ impl<'a> Member<'a> {
         }
     }
 
-    fn response(&self) -> InquiryResponse {
+    fn response(&self) -> BootstrapInquiryResponse {
         let BootstrapDecider { plan, incarnation, .. } = self.decider;
         let Some(file) = &self.formatted else {
-            return InquiryResponse::Empty(EmptyMember {
+            return BootstrapInquiryResponse::Empty(UninitializedMember {
                 name: plan.name.clone(),
                 incarnation,
                 listed: plan.listed(),
@@ -42,7 +42,7 @@ impl<'a> Member<'a> {
         };
         let genesis = file.members.clone();
         let members = Vec::new();
-        InquiryResponse::Running(RunningMember {
+        BootstrapInquiryResponse::Running(RunningMember {
             incarnation,
             index: 0,
             is_committed: true,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::{future, thread};
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use tokio::sync::oneshot;
@@ -30,7 +30,7 @@ async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
 
 #[tokio::test]
 async fn bytes_are_shared_and_a_stop_fails_a_listing_instead_of_cutting_it() {
-    let store = ThreadedObjectStore { store: Arc::new(MemoryObjects::new()), threads: BucketThreads::default() };
+    let store = ThreadedObjectStore { store: Arc::new(MemoryObjectStore::new()), threads: BucketThreads::default() };
     let bytes = Bytes::from(vec![7; 100]);
     for number in 0..=PAGE_OBJECTS_MAX {
         store.put(&format!("a/{number}"), bytes.clone()).await.unwrap();

@@ -1,8 +1,8 @@
-use super::HostCache;
+use super::HostLookupCache;
 
 #[tokio::test]
 async fn a_name_is_looked_up_and_an_ip_address_is_taken_as_it_is() {
-    let names = HostCache::default();
+    let names = HostLookupCache::default();
     assert_eq!(names.look_up("[::1]:4001").await, "[::1]:4001".parse().ok());
     // The standard library doesn't parse this form, so it is left to the resolver, like a name.
     for _ in 0..2 {
@@ -14,7 +14,7 @@ async fn a_name_is_looked_up_and_an_ip_address_is_taken_as_it_is() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_lookup_serves_later_callers() {
-    let names = HostCache::default();
+    let names = HostLookupCache::default();
     let found = "127.0.0.1:4001".parse().ok();
     let time = core::time::Duration::from_secs(5);
     let slow = move |_| async move {

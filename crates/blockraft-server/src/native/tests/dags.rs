@@ -4,13 +4,13 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Label, Notes, PinRoot};
 use blockraft_log::MemoryDisk;
-use blockraft_protocol::client::dag::{CollectPurpose, DagNodeId, GcMode, NamedPin, PINS_MAX, Pin, PinExtent};
+use blockraft_protocol::client::dag::{DagNodeId, GcMode, GcRunMode, NamedPin, PINS_MAX, Pin, PinExtent};
 use blockraft_protocol::client::{
     DagChange, DagOperation, DagRequest, DagResponse, DagResult, GiveUpReason, Operation, OperationResult, PinOptions,
     ReferenceChange, Refusal, UnpinOptions,
 };
 use blockraft_transport::Network;
-use blockraft_types::{ImportId, LogIndex, Position, RequestId, Sequence};
+use blockraft_types::{ImportId, LogIndex, Position, RequestId, SessionSequenceNumber};
 
 use super::{client, config, put, result_of, service, service_of, start, virtual_time};
 use crate::native::Service;
@@ -35,7 +35,8 @@ pub(super) async fn in_session(service: &Service, change: DagChange) -> DagOpera
     else {
         panic!("no session")
     };
-    let request_id = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    let request_id =
+        RequestId { session, sequence: SessionSequenceNumber(1), first_unanswered: SessionSequenceNumber(1) };
     DagOperation::InSession { turn: request_id, change: Box::new(change) }
 }
 
@@ -67,13 +68,13 @@ async fn a_pin_holds_a_dag_until_the_pin_goes() {
 
     let collect = |purpose| DagOperation::Collect { after: None, limit: 100, purpose };
     let one = DagResult::Collected { blocks: 1, bytes: 2, next: None };
-    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Preview)).await, one);
+    assert_eq!(dag_result_of(&service, collect(GcRunMode::Preview)).await, one);
     let DagResult::ImportOpened { import } = changed(&service, DagChange::OpenImport).await else { panic!() };
-    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, DagResult::HeldByImport);
+    assert_eq!(dag_result_of(&service, collect(GcRunMode::Remove)).await, DagResult::HeldByImport);
     assert_eq!(dag_result_of(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
     assert_eq!(changed(&service, DagChange::EndImport(import)).await, DagResult::ImportFound);
     assert_eq!(changed(&service, DagChange::EndImport(import)).await, DagResult::ImportExpired);
-    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, one);
+    assert_eq!(dag_result_of(&service, collect(GcRunMode::Remove)).await, one);
 
     // An import that is opened after a GC run protects only what it finds.
     put(&service, &leaves[2..]).await;
@@ -82,7 +83,7 @@ async fn a_pin_holds_a_dag_until_the_pin_goes() {
     let DagResult::Surveyed(found) = dag_result_of(&service, survey).await else { panic!() };
     assert_eq!((found.blocks, found.bytes, found.old_blocks, found.next), (1, 2, 0, None));
     assert_eq!((found.mode, found.grace_seconds), (GcMode::Off, 86_400));
-    assert_eq!(dag_result_of(&service, collect(CollectPurpose::Remove)).await, one);
+    assert_eq!(dag_result_of(&service, collect(GcRunMode::Remove)).await, one);
 
     let unpin = DagChange::RemovePins(root.cid(Codec::DAG_JSON), UnpinOptions::default());
     assert_eq!(changed(&service, unpin.clone()).await, DagResult::PinsRemoved { widest: Some(PinExtent::Recursive) });
@@ -109,7 +110,7 @@ async fn a_pin_without_all_its_blocks_is_listed_as_incomplete() {
 #[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_removes_what_has_no_pin() {
     let service = service(1 << 20).await;
-    let operation = DagOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Remove };
+    let operation = DagOperation::Collect { after: None, limit: 9, purpose: GcRunMode::Remove };
     let refused = DagResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     assert_eq!(ask(&service, "alice", operation).await, refused);
 }

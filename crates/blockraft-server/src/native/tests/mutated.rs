@@ -1,7 +1,7 @@
 //! Mutated requests that the wire format accepts.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_protocol::client::dag::CollectPurpose;
+use blockraft_protocol::client::dag::GcRunMode;
 use blockraft_protocol::client::reference::ReferenceChange;
 use blockraft_protocol::client::{
     AnyRequest, Consistency, DagChange, DagOperation, DagRequest, Operation, PinOptions, PinSearch, Request,
@@ -30,7 +30,7 @@ async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
     ];
     let dag = [
         in_session(&service, DagChange::AddPin(root.clone(), PinOptions::default().named(name.clone()))).await,
-        DagOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
+        DagOperation::Collect { after: None, limit: 9, purpose: GcRunMode::Preview },
         DagOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
         in_session(&service, DagChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }))
             .await,

@@ -8,7 +8,7 @@ use blockraft_protocol::client::{
 };
 use blockraft_transport::Network;
 use blockraft_types::session::PENDING_COMMANDS_MAX;
-use blockraft_types::{RequestId, Sequence, SessionId};
+use blockraft_types::{RequestId, SessionId, SessionSequenceNumber};
 use bytes::Bytes;
 
 use super::{ask, config, result_of, service_of, start, virtual_time};
@@ -35,7 +35,11 @@ async fn session(service: &Service) -> SessionId {
 }
 
 const fn request_id(session: SessionId, sequence: u64, first_unanswered: u64) -> RequestId {
-    RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) }
+    RequestId {
+        session,
+        sequence: SessionSequenceNumber(sequence),
+        first_unanswered: SessionSequenceNumber(first_unanswered),
+    }
 }
 
 fn put_in(request_id: RequestId, blocks: &[Block]) -> Operation {

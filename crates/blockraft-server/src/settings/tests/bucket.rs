@@ -2,19 +2,19 @@
 
 use core::time::Duration;
 
-use blockraft_node::ColdPolicy;
+use blockraft_node::TieringPolicy;
 
 use crate::settings::tests::load;
 
 /// The policy from a file with these settings, and from their variables.
-fn policies(settings: &[(&str, &str)]) -> [Result<ColdPolicy, String>; 2] {
+fn policies(settings: &[(&str, &str)]) -> [Result<TieringPolicy, String>; 2] {
     let lines: Vec<String> = settings.iter().map(|(key, value)| format!("{key} = {value}\r\n")).collect();
     [load(lines.concat(), &[]), load("", settings)].map(|loaded| Ok(loaded?.services.cold))
 }
 
 #[test]
 fn each_setting_changes_its_part_of_the_policy() {
-    let mut expected = ColdPolicy::default();
+    let mut expected = TieringPolicy::default();
     assert_eq!(policies(&[]), [Ok(expected), Ok(expected)]);
     expected.local_bytes = Some(2 << 40);
     expected.checkpoints_kept = 100;

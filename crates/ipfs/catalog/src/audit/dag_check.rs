@@ -7,9 +7,9 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::Table;
 
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{LinkLookup, MissingDagNode, MissingPart};
+use crate::dag::walk::{LinkLookup, MissingDagNode, MissingDagNodePart};
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::{RowError, link_lookup_in};
+use crate::storage::consistent_view::{ReadRowError, link_lookup_in};
 
 /// A walk along the recorded links, depth first and in short steps.
 ///
@@ -60,7 +60,7 @@ impl DagCheck {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn step<T: Table>(mut self, reader: &CatalogReader<T>) -> Result<Self, RowError> {
+    pub fn step<T: Table>(mut self, reader: &CatalogReader<T>) -> Result<Self, ReadRowError> {
         let view = reader.view();
         let (_, keys) = reader.moment(view.as_ref())?;
         for _ in 0..STEP_DAG_NODES {
@@ -73,7 +73,7 @@ impl DagCheck {
             }
             match link_lookup_in(view.as_ref(), keys, &dag_node)? {
                 LinkLookup::Known(links) if self.lost.contains(&dag_node.multihash) => {
-                    self.missing.push(MissingDagNode { dag_node, lack: MissingPart::Block });
+                    self.missing.push(MissingDagNode { dag_node, lack: MissingDagNodePart::Block });
                     self.ahead.extend(links.as_slice().iter().rev());
                 }
                 LinkLookup::Known(links) if links.as_slice().is_empty() => continue,

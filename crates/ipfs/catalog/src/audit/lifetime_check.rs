@@ -4,13 +4,13 @@ use crate::audit::scan::{AuditError, AuditScan};
 use crate::lifetimes::records::EXPIRIES;
 use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
-use crate::storage::consistent_view::{RowError, pin_in};
+use crate::storage::consistent_view::{ReadRowError, pin_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::decode;
 
 /// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
 pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
-    let (AuditScan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
+    let (AuditScan { view, keys, .. }, damaged) = (scan, |source| ReadRowError::Pin { source });
     let mut expiring = 0;
     let mut intact = 0;
     scan.all(RecordKind::Pins, &mut |_, record| {

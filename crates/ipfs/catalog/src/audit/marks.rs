@@ -4,7 +4,7 @@ use blockraft_table::table::Table;
 
 use crate::audit::names::AUDIT_ALARM;
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 impl<T: Table> CatalogReader<T> {
     /// Whether the members' catalogs were found to differ or to have wrong counts. If so, they can't be trusted to say
@@ -12,9 +12,9 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn is_suspect(&self) -> Result<bool, RowError> {
+    pub fn is_suspect(&self) -> Result<bool, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        Ok(view.get(&keys.reference(AUDIT_ALARM)).map_err(|source| RowError::Table { source })?.is_some())
+        Ok(view.get(&keys.reference(AUDIT_ALARM)).map_err(|source| ReadRowError::Table { source })?.is_some())
     }
 }

@@ -1,9 +1,9 @@
 //! The references through which members compare their catalogs.
 
-use crate::references::reserved::Reserved;
+use crate::references::reserved::ReservedReferenceKind;
 
 /// The name prefix of all references that catalog comparisons use. A restored catalog has none of them.
-pub const AUDIT_REFERENCES: &str = Reserved::Audit.prefix();
+pub const AUDIT_REFERENCES: &str = ReservedReferenceKind::Audit.prefix();
 
 /// Setting this reference starts a catalog comparison.
 pub const AUDIT_ROUND: &str = "blockraft/audit/round";

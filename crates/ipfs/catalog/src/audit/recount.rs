@@ -17,19 +17,19 @@ use crate::commands::cluster_version::ClusterVersion;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::node_id::DagNodeId;
 use crate::dag::walk::{DagWalk, LinkLookup};
-use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, CHARGES};
+use crate::owners::charges::{BlockQuotaCharges, CHARGED_BLOCKS, CHARGES};
 use crate::owners::owner::Owner;
-use crate::owners::pin_usage::{ROOT_SIZES, RootSizes, counted_bytes};
+use crate::owners::pin_usage::{ROOT_SIZES, RootPinSizeCounts, counted_bytes};
 use crate::owners::record::{OWNERS, OwnerRecord, OwnerUsage};
 use crate::owners::uncharged_bytes::{
-    BlockOrigin, GARBAGE, HAS_ORIGINS, ORIGINS, UNCHARGED, UnchargedBytes, garbage_of,
+    BytesOutsideQuota, GARBAGE, HAS_ORIGINS, ORIGINS, SoleUploaderRecord, UNCHARGED, garbage_of,
 };
-use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinFrontierPart, PinPhase};
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::{RecordCounts, TotalsRecord, version_in};
-use crate::sharing::share::{Referrer, ShareState, SharedHold};
-use crate::sharing::view::SharesView;
-use crate::storage::consistent_view::{RowError, cold_record_in, link_lookup_in, record_in, row_in, scan};
+use crate::sharing::share::{DagNodeHoldRecord, DagNodeHoldState, DagNodeReferrer};
+use crate::sharing::view::SharedHoldsView;
+use crate::storage::consistent_view::{ReadRowError, cold_record_in, link_lookup_in, record_in, row_in, scan};
 use crate::storage::keys::RecordKind;
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, decode};
@@ -68,34 +68,34 @@ impl CatalogExport<'_> {
         let view = self.view.as_ref();
         let keys = self.keys;
         let scan = AuditScan { view, keys, should_continue };
-        let shares = SharesView::new(view, keys);
-        let mut counter = Recounter { scan, shares, found: RecountReport::default() };
+        let shares = SharedHoldsView::new(view, keys);
+        let mut counter = CatalogRecounter { scan, shares, found: RecountReport::default() };
         let counted = counter.all(self.manifest().state, window);
         counter.note_damage(counted)?;
         Ok(counter.found)
     }
 }
 
-struct Recounter<'a> {
+struct CatalogRecounter<'a> {
     scan: AuditScan<'a>,
-    shares: SharesView<'a>,
+    shares: SharedHoldsView<'a>,
     found: RecountReport,
 }
 
 /// The totals computed from the pin records.
 #[derive(Default)]
-struct PinSums {
+struct RecountedPinTotals {
     referrers: u64,
     private_holds: u64,
     /// The number of DAG nodes that are waiting to be released.
     releasing: u64,
     usage: BTreeMap<Owner, OwnerUsage>,
-    uncharged: BTreeMap<Owner, UnchargedBytes>,
+    uncharged: BTreeMap<Owner, BytesOutsideQuota>,
     /// The number of (owner, root) pairs that have several pins.
     repeated_roots: u64,
 }
 
-impl Recounter<'_> {
+impl CatalogRecounter<'_> {
     fn all(&mut self, state: CatalogState, window: usize) -> Result<(), AuditError> {
         let sums = self.pins()?;
         let has_private_holds = self.private_holds(&sums)? > 0;
@@ -116,9 +116,9 @@ impl Recounter<'_> {
         self.packs()
     }
 
-    fn pins(&mut self) -> Result<PinSums, AuditError> {
+    fn pins(&mut self) -> Result<RecountedPinTotals, AuditError> {
         let keys = self.scan.keys;
-        let mut sums = PinSums::default();
+        let mut sums = RecountedPinTotals::default();
         let knows_hosting = version_in(self.scan.view, keys)? >= ClusterVersion::Hosting;
         self.each(RecordKind::Pins, |this, key, record| {
             let id = keys.pin_id(&[&keys.first(RecordKind::Pins), key].concat()).map_err(damaged)?;
@@ -134,7 +134,7 @@ impl Recounter<'_> {
                 }
                 sums.usage.entry(owner.clone()).or_default().add(part);
             }
-            for part in [FrontierPart::Ahead, FrontierPart::Lacking, FrontierPart::Visited]
+            for part in [PinFrontierPart::Ahead, PinFrontierPart::Lacking, PinFrontierPart::Visited]
                 .into_iter()
                 .filter(|_| !pin.frontier.is_empty())
             {
@@ -145,7 +145,7 @@ impl Recounter<'_> {
                 sums.private_holds = sums.private_holds.saturating_add(pin.vertices);
                 pin.phase == PinPhase::Filling || this.has(&keys.hold(&pin.root, &id))?
             } else {
-                let refers = this.shares.has_referrer(&pin.root, Referrer::Pin(id))?;
+                let refers = this.shares.has_referrer(&pin.root, DagNodeReferrer::Pin(id))?;
                 sums.referrers += u64::from(refers);
                 let is_under_way = pin.phase == PinPhase::Filling || pin.holding == HoldMode::Converting;
                 refers && (is_under_way || this.shares.share(&pin.root)?.is_whole())
@@ -161,8 +161,8 @@ impl Recounter<'_> {
     }
 
     /// Recounts the sizes of the owner's pins of a root, if `pin` is the first of them. Returns no sizes for the others.
-    fn root_sizes(&mut self, owner: &Owner, pin: &GradualPin) -> Result<RootSizes, AuditError> {
-        let (AuditScan { view, keys, .. }, mut sizes) = (self.scan, RootSizes::default());
+    fn root_sizes(&mut self, owner: &Owner, pin: &GradualPin) -> Result<RootPinSizeCounts, AuditError> {
+        let (AuditScan { view, keys, .. }, mut sizes) = (self.scan, RootPinSizeCounts::default());
         let prefix = keys.roots_by(&pin.root, owner);
         if scan(view, &prefix, &after_prefix(prefix.clone()), 1)?.iter().all(|(key, _)| *key != keys.root_of(pin)) {
             return Ok(sizes);
@@ -173,14 +173,14 @@ impl Recounter<'_> {
             }
             Ok(())
         })?;
-        let recorded: Option<RootSizes> = record_in(view, &RootSizes::key(keys, owner, &pin.root))?;
+        let recorded: Option<RootPinSizeCounts> = record_in(view, &RootPinSizeCounts::key(keys, owner, &pin.root))?;
         let counted = sizes.is_stored().then_some(&sizes);
         self.compare(recorded.as_ref(), counted, format_args!("the pins of {} by {owner}", pin.root.multihash));
         Ok(sizes)
     }
 
     /// Returns the number of private holds.
-    fn private_holds(&mut self, sums: &PinSums) -> Result<u64, AuditError> {
+    fn private_holds(&mut self, sums: &RecountedPinTotals) -> Result<u64, AuditError> {
         let keys = self.scan.keys;
         let mut of_private_pins = 0;
         let count = self.each(RecordKind::Holds, |this, key, _| {
@@ -198,8 +198,8 @@ impl Recounter<'_> {
             }
             for link in &this.links(&DagNodeId { multihash, codec })? {
                 let is_known = this.has(&keys.hold(link, &id))?
-                    || this.has(&keys.frontier(&id, FrontierPart::Ahead, link))?
-                    || this.has(&keys.frontier(&id, FrontierPart::Lacking, link))?;
+                    || this.has(&keys.frontier(&id, PinFrontierPart::Ahead, link))?
+                    || this.has(&keys.frontier(&id, PinFrontierPart::Lacking, link))?;
                 this.demand(is_known, format_args!("block {} lacks the hold of its parent's pin", link.multihash));
             }
             Ok(())
@@ -208,14 +208,14 @@ impl Recounter<'_> {
         Ok(count)
     }
 
-    fn shared_holds(&mut self, sums: &PinSums) -> Result<(), AuditError> {
+    fn shared_holds(&mut self, sums: &RecountedPinTotals) -> Result<(), AuditError> {
         let mut recorded = 0_u64;
         let mut justified = sums.referrers;
         let mut orphans = 0;
         self.each(RecordKind::Shares, |this, key, record| {
             let (multihash, codec) = split(key)?;
             let dag_node = DagNodeId { multihash, codec: Codec(u64::from_be_bytes(codec)) };
-            let share: SharedHold = decode(record).map_err(damaged)?;
+            let share: DagNodeHoldRecord = decode(record).map_err(damaged)?;
             recorded = recorded.saturating_add(share.referrers());
             orphans += u64::from(share.referrers() == 0);
             if share.far > 0 {
@@ -227,9 +227,9 @@ impl Recounter<'_> {
             }
             this.demand_block_refs(&multihash)?;
             for link in &this.links(&dag_node)? {
-                let refers = this.shares.has_referrer(link, Referrer::Parent(dag_node))?;
+                let refers = this.shares.has_referrer(link, DagNodeReferrer::Parent(dag_node))?;
                 justified += u64::from(refers);
-                let is_kept = refers && (share.state == ShareState::Open || this.shares.share(link)?.is_held());
+                let is_kept = refers && (share.state == DagNodeHoldState::Open || this.shares.share(link)?.is_held());
                 this.demand(is_kept, format_args!("block {} isn't held for its parent {multihash}", link.multihash));
             }
             Ok(())
@@ -256,7 +256,7 @@ impl Recounter<'_> {
                 return Ok(());
             }
             let block_refs =
-                BlockRefs::decode(record).map_err(|source| RowError::BlockRefs { multihash: name, source })?;
+                BlockRefs::decode(record).map_err(|source| ReadRowError::BlockRefs { multihash: name, source })?;
             let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &block_refs)?.len() as u64;
             if has_private_holds {
                 // A pin counts once, even if it holds the block under several codecs.
@@ -315,7 +315,7 @@ impl Recounter<'_> {
         self.each(RecordKind::Ledger, |this, key, record| {
             match key {
                 [CHARGES, key @ ..] => {
-                    let (name, charges) = BlockCharges::decode(key, record).map_err(damaged)?;
+                    let (name, charges) = BlockQuotaCharges::decode(key, record).map_err(damaged)?;
                     counted += 1;
                     for (owner, length) in charges.payers {
                         usage.entry(owner).or_default().add(OwnerUsage::of_upload(length));
@@ -342,16 +342,16 @@ impl Recounter<'_> {
 
     /// Adds the garbage to the uncharged bytes of pin requests, and compares the sums with the stored records, which
     /// come later in key order.
-    fn uncharged(&mut self, mut uncharged: BTreeMap<Owner, UnchargedBytes>) -> Result<(), AuditError> {
+    fn uncharged(&mut self, mut uncharged: BTreeMap<Owner, BytesOutsideQuota>) -> Result<(), AuditError> {
         let (AuditScan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
         self.each(RecordKind::Ledger, |this, key, record| {
             match key {
                 [HAS_ORIGINS] => has_origins = true,
                 [ORIGINS, key @ ..] => {
                     let (name, []) = split(key)?;
-                    let origin: BlockOrigin = decode(record).map_err(damaged)?;
+                    let origin: SoleUploaderRecord = decode(record).map_err(damaged)?;
                     let is_used =
-                        this.shares.block_refs(&name)?.is_held() || this.has(&BlockCharges::key(keys, &name))?;
+                        this.shares.block_refs(&name)?.is_held() || this.has(&BlockQuotaCharges::key(keys, &name))?;
                     let garbage = row_in(view, keys, &name)?.filter(|_| !is_used).map(|row| row.length);
                     let is_listed = this.has(&[&garbage_of(keys, &origin.owner), name.as_bytes()].concat())?;
                     let is_right = has_origins && origin.garbage == garbage && is_listed != is_used;
@@ -375,7 +375,7 @@ impl Recounter<'_> {
         })?;
         self.compare(listed, counted, format_args!("the blocks in the owners' garbage"));
         for (owner, sum) in uncharged {
-            self.compare(UnchargedBytes::default(), sum, format_args!("the garbage of {owner}"));
+            self.compare(BytesOutsideQuota::default(), sum, format_args!("the garbage of {owner}"));
         }
         Ok(())
     }
@@ -448,8 +448,8 @@ impl Recounter<'_> {
         Ok(())
     }
 
-    fn has(&self, key: &[u8]) -> Result<bool, RowError> {
-        Ok(self.scan.view.get(key).map_err(|source| RowError::Table { source })?.is_some())
+    fn has(&self, key: &[u8]) -> Result<bool, ReadRowError> {
+        Ok(self.scan.view.get(key).map_err(|source| ReadRowError::Table { source })?.is_some())
     }
 
     /// Checks all records of a kind, continuing past damaged ones, and returns their number.
@@ -467,7 +467,7 @@ impl Recounter<'_> {
 
     fn note_damage(&mut self, checked: Result<(), AuditError>) -> Result<(), AuditError> {
         match checked {
-            Ok(()) | Err(AuditError::Cancelled | AuditError::Read(RowError::Table { .. })) => return checked,
+            Ok(()) | Err(AuditError::Cancelled | AuditError::Read(ReadRowError::Table { .. })) => return checked,
             Err(AuditError::Read(damage)) => self.fault(format_args!("{damage}")),
         }
         Ok(())
@@ -498,7 +498,7 @@ fn split<const N: usize>(key: &[u8]) -> Result<(Multihash, [u8; N]), AuditError>
 }
 
 const fn damaged(source: DecodeRecordError) -> AuditError {
-    AuditError::Read(RowError::State { source })
+    AuditError::Read(ReadRowError::State { source })
 }
 
 const EXAMPLES_MAX: usize = 16;

@@ -3,7 +3,7 @@
 use blockraft_table::table::View;
 use thiserror::Error;
 
-use crate::storage::consistent_view::{RowError, scan};
+use crate::storage::consistent_view::{ReadRowError, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 
@@ -16,7 +16,7 @@ pub enum AuditError {
     Cancelled,
     /// The table couldn't be read.
     #[error(transparent)]
-    Read(#[from] RowError),
+    Read(#[from] ReadRowError),
 }
 
 #[derive(Clone, Copy)]

@@ -96,7 +96,7 @@ impl OpenImports {
         self.open.iter().map(move |(id, last_kept)| Change::Set { key: keys.import(id), value: encode(last_kept) })
     }
 
-    /// Merges in the changes that an `ImportsRun` has made.
+    /// Merges in the changes that an `ImportTableOverlay` has made.
     pub(crate) fn take(&mut self, changed: ChangedImports) {
         for (id, last_kept) in changed.0 {
             match last_kept {
@@ -118,7 +118,7 @@ impl ImportLimits {
 
 /// The import table with its pending changes, while entries are applied.
 #[derive(Debug)]
-pub(crate) struct ImportsRun<'a> {
+pub(crate) struct ImportTableOverlay<'a> {
     before: &'a OpenImports,
     limits: ImportLimits,
     changed: BTreeMap<ImportId, Option<LogIndex>>,
@@ -126,11 +126,11 @@ pub(crate) struct ImportsRun<'a> {
     count: usize,
 }
 
-/// The changes that an `ImportsRun` has made; `None` for an import that ended.
+/// The changes that an `ImportTableOverlay` has made; `None` for an import that ended.
 #[derive(Debug)]
 pub(crate) struct ChangedImports(BTreeMap<ImportId, Option<LogIndex>>);
 
-impl<'a> ImportsRun<'a> {
+impl<'a> ImportTableOverlay<'a> {
     pub(crate) fn on(before: &'a OpenImports, limits: ImportLimits) -> Self {
         Self { before, limits, changed: BTreeMap::new(), count: before.len() }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_types::session::PENDING_COMMANDS_MAX;
-use blockraft_types::{LogIndex, Position, RequestId, Sequence};
+use blockraft_types::{LogIndex, Position, RequestId, SessionSequenceNumber};
 use serde::{Deserialize, Serialize};
 
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
@@ -15,9 +15,9 @@ pub struct Session {
     /// The last entry with a command of the session. The session with the lowest index expires first.
     pub last_used: LogIndex,
     /// The client no longer needs the outcomes of commands before this one.
-    pub first_unanswered: Sequence,
+    pub first_unanswered: SessionSequenceNumber,
     /// The outcomes from `first_unanswered` on: at most [`PENDING_COMMANDS_MAX`].
-    pub settled: BTreeMap<Sequence, RecordedOutcome>,
+    pub settled: BTreeMap<SessionSequenceNumber, RecordedOutcome>,
 }
 
 /// What a session has recorded about a command.
@@ -33,7 +33,7 @@ pub(crate) enum SessionLookup {
 
 impl Session {
     pub(crate) const fn opened_at(index: LogIndex) -> Self {
-        Self { last_used: index, first_unanswered: Sequence(0), settled: BTreeMap::new() }
+        Self { last_used: index, first_unanswered: SessionSequenceNumber(0), settled: BTreeMap::new() }
     }
 
     /// Registers a command of the entry at `index`, and returns what the session knows about the command. Also returns
@@ -56,11 +56,11 @@ impl Session {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut runs: Vec<OutcomeRun> = Vec::new();
+        let mut runs: Vec<ConsecutiveOutcomes> = Vec::new();
         for (&sequence, &RecordedOutcome { outcome, position }) in &self.settled {
             match runs.last_mut() {
                 Some(run) if run.position == position && run.end() == Some(sequence) => run.outcomes.push(outcome),
-                _ => runs.push(OutcomeRun { first: sequence, position, outcomes: vec![outcome] }),
+                _ => runs.push(ConsecutiveOutcomes { first: sequence, position, outcomes: vec![outcome] }),
             }
         }
         encode(&SessionRecord { last_used: self.last_used, first_unanswered: self.first_unanswered, runs })
@@ -91,21 +91,21 @@ impl Session {
 #[derive(Serialize, Deserialize)]
 struct SessionRecord {
     last_used: LogIndex,
-    first_unanswered: Sequence,
-    runs: Vec<OutcomeRun>,
+    first_unanswered: SessionSequenceNumber,
+    runs: Vec<ConsecutiveOutcomes>,
 }
 
 /// Commands with consecutive numbers, carried out by one entry.
 #[derive(Serialize, Deserialize)]
-struct OutcomeRun {
-    first: Sequence,
+struct ConsecutiveOutcomes {
+    first: SessionSequenceNumber,
     position: Position,
     outcomes: Vec<Outcome>,
 }
 
-impl OutcomeRun {
+impl ConsecutiveOutcomes {
     /// The number after the last command of the run; `None` on overflow.
-    fn end(&self) -> Option<Sequence> {
-        self.first.0.checked_add(self.outcomes.len() as u64).map(Sequence)
+    fn end(&self) -> Option<SessionSequenceNumber> {
+        self.first.0.checked_add(self.outcomes.len() as u64).map(SessionSequenceNumber)
     }
 }

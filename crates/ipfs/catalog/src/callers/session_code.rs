@@ -9,7 +9,7 @@ use crate::pins::pin::PinMode;
 /// A session has one byte for each command, so the numbers are among those of [`Outcome`]. They are part of the stored
 /// format, and of the digest that members compare. The numbers 7 to 9 mean that the session refused the command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SessionCode {
+pub(crate) enum StoredOutcomeCode {
     PinGoesOn = 1,
     OverQuota = 2,
     OwnerAbsent = 3,
@@ -36,7 +36,7 @@ pub(crate) enum SessionCode {
     PinnedRecursively = 25,
 }
 
-impl SessionCode {
+impl StoredOutcomeCode {
     /// The code for an outcome.
     pub(crate) fn of(outcome: DagOutcome) -> Self {
         match outcome {
@@ -85,36 +85,36 @@ impl SessionCode {
     }
 }
 
-const ALL: [SessionCode; 22] = [
-    SessionCode::PinGoesOn,
-    SessionCode::OverQuota,
-    SessionCode::OwnerAbsent,
-    SessionCode::PinAbsent,
-    SessionCode::Done,
-    SessionCode::NotAllowed,
-    SessionCode::ImportOpenedOrPinKept,
-    SessionCode::ImportsFull,
-    SessionCode::PinComplete,
-    SessionCode::Published,
-    SessionCode::ImportExpired,
-    SessionCode::ReferenceMoved,
-    SessionCode::OtherNotes,
-    SessionCode::PinAdded,
-    SessionCode::AlreadyPinned,
-    SessionCode::PinIncomplete,
-    SessionCode::ReferenceDiffers,
-    SessionCode::RecursivePinsRemoved,
-    SessionCode::NoPinsRemoved,
-    SessionCode::DirectPinsRemoved,
-    SessionCode::PinReleasing,
-    SessionCode::PinnedRecursively,
+const ALL: [StoredOutcomeCode; 22] = [
+    StoredOutcomeCode::PinGoesOn,
+    StoredOutcomeCode::OverQuota,
+    StoredOutcomeCode::OwnerAbsent,
+    StoredOutcomeCode::PinAbsent,
+    StoredOutcomeCode::Done,
+    StoredOutcomeCode::NotAllowed,
+    StoredOutcomeCode::ImportOpenedOrPinKept,
+    StoredOutcomeCode::ImportsFull,
+    StoredOutcomeCode::PinComplete,
+    StoredOutcomeCode::Published,
+    StoredOutcomeCode::ImportExpired,
+    StoredOutcomeCode::ReferenceMoved,
+    StoredOutcomeCode::OtherNotes,
+    StoredOutcomeCode::PinAdded,
+    StoredOutcomeCode::AlreadyPinned,
+    StoredOutcomeCode::PinIncomplete,
+    StoredOutcomeCode::ReferenceDiffers,
+    StoredOutcomeCode::RecursivePinsRemoved,
+    StoredOutcomeCode::NoPinsRemoved,
+    StoredOutcomeCode::DirectPinsRemoved,
+    StoredOutcomeCode::PinReleasing,
+    StoredOutcomeCode::PinnedRecursively,
 ];
 
 #[cfg(test)]
 mod tests {
     use blockraft_types::{ImportId, LogIndex};
 
-    use super::SessionCode;
+    use super::StoredOutcomeCode;
     use crate::outcomes::dag_outcome::DagOutcome;
     use crate::outcomes::outcome::Outcome;
     use crate::pins::pin::PinMode;
@@ -154,10 +154,10 @@ mod tests {
             (DagOutcome::PinnedRecursively, 25),
         ];
         for (outcome, number) in numbers {
-            let code = SessionCode::of(outcome);
+            let code = StoredOutcomeCode::of(outcome);
             assert_eq!(u8::from(code.stored()), number, "{outcome:?}");
-            assert_eq!(SessionCode::from_stored(code.stored()), Some(code));
+            assert_eq!(StoredOutcomeCode::from_stored(code.stored()), Some(code));
         }
-        assert_eq!(SessionCode::from_stored(Outcome::SessionExpired), None);
+        assert_eq!(StoredOutcomeCode::from_stored(Outcome::SessionExpired), None);
     }
 }

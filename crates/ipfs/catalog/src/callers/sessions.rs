@@ -106,7 +106,7 @@ impl Sessions {
         Self { sessions, outcomes }
     }
 
-    /// Merges in the changes that a `SessionsRun` has made.
+    /// Merges in the changes that a `SessionTableOverlay` has made.
     pub(crate) fn take(&mut self, changed: ChangedSessions) {
         for (id, session) in changed.sessions {
             match session {
@@ -125,7 +125,7 @@ impl SessionLimits {
 
 /// The session table with its pending changes, while entries are applied.
 #[derive(Debug)]
-pub(crate) struct SessionsRun<'a> {
+pub(crate) struct SessionTableOverlay<'a> {
     before: &'a Sessions,
     limits: SessionLimits,
     changed: ChangedSessions,
@@ -133,14 +133,14 @@ pub(crate) struct SessionsRun<'a> {
     count: usize,
 }
 
-/// The changes that a `SessionsRun` has made; `None` for a session that expired.
+/// The changes that a `SessionTableOverlay` has made; `None` for a session that expired.
 #[derive(Debug)]
 pub(crate) struct ChangedSessions {
     sessions: BTreeMap<SessionId, Option<Session>>,
     outcomes: usize,
 }
 
-impl<'a> SessionsRun<'a> {
+impl<'a> SessionTableOverlay<'a> {
     pub(crate) fn on(before: &'a Sessions, limits: SessionLimits) -> Self {
         let changed = ChangedSessions { sessions: BTreeMap::new(), outcomes: before.outcomes };
         Self { before, limits, changed, count: before.sessions.len() }

@@ -28,10 +28,10 @@ use thiserror::Error;
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::commands::request_command::RequestCommand;
-use crate::dag::links::{DagLinks, LinksError};
+use crate::dag::links::{DagLinks, TooManyLinksError};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
-use crate::tiering::command::{ColdChange, ColdCommand};
+use crate::tiering::command::{TieringChange, TieringCommand};
 
 /// The limits for building batches.
 ///
@@ -74,7 +74,7 @@ pub struct BatchBuilder {
 /// Why a command could not join a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum PushError {
+pub enum BatchPushError {
     /// The batch is full: finish it and begin another with this command.
     #[error("the command batch is full")]
     Full,
@@ -155,7 +155,7 @@ pub enum DecodeBatchError {
         number: u32,
         /// The reason.
         #[source]
-        source: LinksError,
+        source: TooManyLinksError,
     },
     /// A put has a length above the limit for blocks, or for inlined blocks.
     #[error("command {number} of the batch declares a block of {length} bytes, which is over the limit")]
@@ -194,8 +194,8 @@ impl BatchBuilder {
     /// After an error the batch is unchanged.
     ///
     /// # Errors
-    /// [`PushError::Full`] means that the command needs another batch; the other errors are final for this command.
-    pub fn push(&mut self, request: impl Into<Request>) -> Result<(), PushError> {
+    /// [`BatchPushError::Full`] means that the command needs another batch; the other errors are final for this command.
+    pub fn push(&mut self, request: impl Into<Request>) -> Result<(), BatchPushError> {
         let Request { request_id, command } = request.into();
         let (command, body) = WireCommand::split(command, self.limits.inline_bytes_max.min(INLINE_BYTES_MAX))?;
         let length_before = self.heads.len();
@@ -207,7 +207,7 @@ impl BatchBuilder {
             && grown <= self.limits.batch_bytes_max.min(BATCH_BYTES_MAX);
         if !fits && self.commands > 0 {
             self.heads.truncate(length_before);
-            return Err(PushError::Full);
+            return Err(BatchPushError::Full);
         }
         self.commands += 1;
         self.walks = walks;
@@ -255,11 +255,11 @@ fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
 /// Prefer a [`BatchBuilder`] where commands come one by one.
 ///
 /// # Errors
-/// [`PushError`] of the first command that did not fit.
+/// [`BatchPushError`] of the first command that did not fit.
 pub fn encode<R: Into<Request>>(
     requests: impl IntoIterator<Item = R>,
     limits: BatchLimits,
-) -> Result<Bytes, PushError> {
+) -> Result<Bytes, BatchPushError> {
     let mut builder = BatchBuilder::new(limits);
     requests.into_iter().try_for_each(|request| builder.push(request))?;
     Ok(builder.finish())
@@ -345,21 +345,23 @@ enum WireCommand {
 type CommandHeader = (Option<RequestId>, WireCommand);
 
 impl WireCommand {
-    fn split(command: AnyCommand, inline_bytes_max: usize) -> Result<(Self, Bytes), PushError> {
+    fn split(command: AnyCommand, inline_bytes_max: usize) -> Result<(Self, Bytes), BatchPushError> {
         let command = match command {
             AnyCommand::Basic(command) => command,
             AnyCommand::Dag(command) => return Ok((Self::Graph(command), Bytes::new())),
         };
         let head = match command {
-            Command::Put { length, .. } if length > BLOCK_BYTES_MAX => return Err(PushError::BlockTooLong { length }),
+            Command::Put { length, .. } if length > BLOCK_BYTES_MAX => {
+                return Err(BatchPushError::BlockTooLong { length });
+            }
             Command::Put { multihash, length, inline: None } => Self::Put { multihash, length },
             Command::Put { multihash, length, inline: Some(inline) } => {
                 let inline_bytes = inline.len();
                 if inline_bytes != length as usize {
-                    return Err(PushError::LengthMismatch { length, inline_bytes });
+                    return Err(BatchPushError::LengthMismatch { length, inline_bytes });
                 }
                 if inline_bytes > inline_bytes_max {
-                    return Err(PushError::InlineTooLong { bytes: inline_bytes, bytes_max: inline_bytes_max });
+                    return Err(BatchPushError::InlineTooLong { bytes: inline_bytes, bytes_max: inline_bytes_max });
                 }
                 return Ok((Self::PutInline { multihash, length }, inline));
             }
@@ -394,8 +396,8 @@ impl WireCommand {
                         | DagCommand::Renew { .. }
                         | DagCommand::Request(RequestCommand::RemoveOwnPins(_) | RequestCommand::Refund { .. })
                         | DagCommand::Request(RequestCommand::Owner(..))
-                        | DagCommand::Cold(ColdCommand {
-                            change: ColdChange::Enqueue(..) | ColdChange::Locate(..),
+                        | DagCommand::Cold(TieringCommand {
+                            change: TieringChange::Enqueue(..) | TieringChange::Locate(..),
                             ..
                         })
                         | DagCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
@@ -417,7 +419,7 @@ impl WireCommand {
         if let Self::PutInline { length, .. } = self { *length } else { 0 }
     }
 
-    fn join(self, bodies: &mut Bytes) -> Result<AnyCommand, LinksError> {
+    fn join(self, bodies: &mut Bytes) -> Result<AnyCommand, TooManyLinksError> {
         let command = match self {
             Self::Put { multihash, length } => Command::Put { multihash, length, inline: None },
             Self::PutInline { multihash, length } => {

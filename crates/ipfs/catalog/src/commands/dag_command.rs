@@ -14,7 +14,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::references::reference::ReferenceChange;
-use crate::tiering::command::ColdCommand;
+use crate::tiering::command::TieringCommand;
 
 /// A command that changes gradual pins or references, or collects garbage.
 ///
@@ -79,7 +79,7 @@ pub enum DagCommand {
     /// A command that carries a client's whole request.
     Request(RequestCommand),
     /// A command for tiered storage.
-    Cold(ColdCommand),
+    Cold(TieringCommand),
 }
 
 /// Any command of a batch.

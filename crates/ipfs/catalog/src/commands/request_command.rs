@@ -46,7 +46,7 @@ pub enum RequestCommand {
         notes: Notes,
     },
     /// Remove immediate pins, and begin the release of gradual pins. A command without an owner and a successor that
-    /// selects [all names](PinNames::All) removes the pins of all owners too.
+    /// selects [all names](UnpinNameFilter::All) removes the pins of all owners too.
     RemovePins(PinSelection),
     /// Release a pin if another pin is complete.
     ReplacePin {
@@ -134,14 +134,14 @@ pub enum RequestCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AuthoredCommand {
     author: CommandAuthor,
-    command: Carried,
+    command: AuthoredCommandBody,
 }
 
 /// Lists the commands that can have an author. They have a type of their own, so that decoding can't recurse.
 macro_rules! carried {
     ($($name:ident $shape:tt $fields:tt,)*) => {
         #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-        enum Carried {
+        enum AuthoredCommandBody {
             $($name $shape,)*
         }
 
@@ -153,7 +153,7 @@ macro_rules! carried {
             #[must_use]
             pub fn by(self, author: CommandAuthor) -> Self {
                 let command = match self {
-                    $(Self::$name $fields => Carried::$name $fields,)*
+                    $(Self::$name $fields => AuthoredCommandBody::$name $fields,)*
                     other => return other,
                 };
                 Self::Authored(Box::new(AuthoredCommand { author, command }))
@@ -164,7 +164,7 @@ macro_rules! carried {
             pub fn split_author(self) -> (Option<CommandAuthor>, Self) {
                 let Self::Authored(authored) = self else { return (None, self) };
                 match authored.command {
-                    $(Carried::$name $fields => (Some(authored.author), Self::$name $fields),)*
+                    $(AuthoredCommandBody::$name $fields => (Some(authored.author), Self::$name $fields),)*
                 }
             }
         }
@@ -193,7 +193,7 @@ impl RequestCommand {
     #[must_use]
     pub fn pins_leaf(&self) -> bool {
         match self {
-            Self::Authored(authored) => matches!(authored.command, Carried::PinLeaf(_)),
+            Self::Authored(authored) => matches!(authored.command, AuthoredCommandBody::PinLeaf(_)),
             other => matches!(other, Self::PinLeaf(_)),
         }
     }
@@ -201,11 +201,16 @@ impl RequestCommand {
 
 impl AuthoredCommand {
     pub(crate) const fn is_idempotent(&self) -> bool {
-        matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })
+        matches!(
+            self.command,
+            AuthoredCommandBody::AbandonPin { .. }
+                | AuthoredCommandBody::ReleasePin(_)
+                | AuthoredCommandBody::FinishReplacement { .. }
+        )
     }
 
     pub(crate) const fn is_removal(&self) -> bool {
-        matches!(self.command, Carried::RemovePins(_) | Carried::RemoveOwnPins(_))
+        matches!(self.command, AuthoredCommandBody::RemovePins(_) | AuthoredCommandBody::RemoveOwnPins(_))
     }
 }
 
@@ -238,9 +243,9 @@ pub struct PinSelection {
     /// The root. Pins whose root [matches](PinRoot::matches) are selected.
     pub root: PinRoot,
     /// The modes.
-    pub modes: PinModes,
+    pub modes: UnpinModeFilter,
     /// The names.
-    pub names: PinNames,
+    pub names: UnpinNameFilter,
     /// A root that must have a complete recursive pin outside the selection, or no pin is removed.
     pub successor: Option<PinRoot>,
 }
@@ -248,7 +253,7 @@ pub struct PinSelection {
 /// The modes of the pins to remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum PinModes {
+pub enum UnpinModeFilter {
     /// Pins of this mode.
     Only(PinMode),
     /// The recursive pins, or the direct pins if there is no recursive pin.
@@ -262,7 +267,7 @@ pub enum PinModes {
 /// The names of the pins to remove.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum PinNames {
+pub enum UnpinNameFilter {
     /// Pins with and without a name.
     All,
     /// Pins with any name that isn't empty.
@@ -287,18 +292,18 @@ impl NewPin {
 impl PinSelection {
     /// A selection without a successor.
     #[must_use]
-    pub const fn new(root: PinRoot, modes: PinModes, names: PinNames) -> Self {
+    pub const fn new(root: PinRoot, modes: UnpinModeFilter, names: UnpinNameFilter) -> Self {
         Self { root, modes, names, successor: None }
     }
 
     /// Whether the selection may include a recursive pin with this root and name.
     #[must_use]
     pub fn may_take_recursive(&self, root: PinRoot, name: &Label) -> bool {
-        self.modes != PinModes::Only(PinMode::Direct) && self.root.matches(&root) && self.names.contains(name)
+        self.modes != UnpinModeFilter::Only(PinMode::Direct) && self.root.matches(&root) && self.names.contains(name)
     }
 }
 
-impl PinModes {
+impl UnpinModeFilter {
     /// The modes to remove; `None` if the removal is refused. `widest` is the widest mode among the selected names.
     #[must_use]
     pub const fn resolve(self, widest: Option<PinMode>) -> Option<&'static [PinMode]> {
@@ -313,7 +318,7 @@ impl PinModes {
     }
 }
 
-impl PinNames {
+impl UnpinNameFilter {
     /// Whether a pin with this name is selected.
     #[must_use]
     pub fn contains(&self, name: &Label) -> bool {

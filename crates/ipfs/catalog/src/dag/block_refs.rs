@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Codec;
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -119,7 +119,7 @@ impl SnapshotBlockRefs {
 
 /// Whether the format of a codec has no links.
 pub(crate) fn is_plain(codec: Codec) -> bool {
-    PLAIN_CODECS.contains(&IdentityPlaceholder::unmarked(codec))
+    PLAIN_CODECS.contains(&IdentityCidPlaceholder::unmarked(codec))
 }
 
 /// The maximum number of codecs under which links or pins of one block are recorded. From

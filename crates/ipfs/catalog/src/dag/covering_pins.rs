@@ -11,8 +11,8 @@ use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::holders_in;
-use crate::reader::{AsOf, CatalogReader};
-use crate::storage::consistent_view::{RowError, block_refs_in, pin_in};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
+use crate::storage::consistent_view::{ReadRowError, block_refs_in, pin_in};
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl<T: Table> CatalogReader<T> {
         multihash: &Multihash,
         after: Option<PinId>,
         limit: usize,
-    ) -> Result<AsOf<CoveringPinPage>, RowError> {
+    ) -> Result<ValueAtLogPosition<CoveringPinPage>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -61,6 +61,6 @@ impl<T: Table> CatalogReader<T> {
             }
             cover.immediate = block_refs.pins;
         }
-        Ok(AsOf { position, value: cover })
+        Ok(ValueAtLogPosition { position, value: cover })
     }
 }

@@ -10,20 +10,20 @@ use crate::commands::cluster_version::ClusterVersion;
 use crate::dag::block_refs::{BlockRefs, CODECS_MAX, is_plain};
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{DagWalk, LinkLookup, MissingPart, WalkExtent};
+use crate::dag::walk::{DagWalk, LinkLookup, MissingDagNodePart, WalkCompletion};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
 use crate::storage::cache::RecordCache;
 use crate::storage::consistent_view::{
-    RowError, block_refs_in, block_refs_of, links_in, links_of, row_in, rows_of, scan_block_refs,
+    ReadRowError, block_refs_in, block_refs_of, links_in, links_of, row_in, rows_of, scan_block_refs,
 };
 use crate::storage::keys::KeySpace;
 use crate::storage::row::BlockRecord;
 use blockraft_table::table::{Change, View};
 
 /// Changes on top of a view of the table.
-pub(crate) struct DagRun<'a> {
+pub(crate) struct DagRecordOverlay<'a> {
     view: Box<dyn View + 'a>,
     keys: KeySpace,
     limits: PinLimits,
@@ -48,14 +48,14 @@ pub(crate) struct DagRun<'a> {
 
 /// The result of removing a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RemovalOutcome {
+pub(crate) enum BlockRemovalOutcome {
     Removed(BlockRecord),
     Absent,
     /// A pin covers the block.
     Held,
 }
 
-impl<'a> DagRun<'a> {
+impl<'a> DagRecordOverlay<'a> {
     pub(crate) fn on(view: Box<dyn View + 'a>, keys: KeySpace, limits: PinLimits) -> Self {
         Self {
             view,
@@ -110,7 +110,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// Resets the age of a visible block, which also protects the block for all open imports.
-    pub(crate) fn renew(&mut self, multihash: &Multihash) -> Result<(), RowError> {
+    pub(crate) fn renew(&mut self, multihash: &Multihash) -> Result<(), ReadRowError> {
         if let Some(now) = self.renewal
             && let Some(row) = self.row(multihash)?
         {
@@ -120,12 +120,17 @@ impl<'a> DagRun<'a> {
     }
 
     /// The entry that put or renewed a block; `None` if the block isn't visible.
-    pub(crate) fn created(&self, multihash: &Multihash) -> Result<Option<LogIndex>, RowError> {
+    pub(crate) fn created(&self, multihash: &Multihash) -> Result<Option<LogIndex>, ReadRowError> {
         Ok(self.row(multihash)?.map(|row| row.created.index))
     }
 
     /// Makes a block visible.
-    pub(crate) fn put(&mut self, multihash: Multihash, length: u32, created: Position) -> Result<Outcome, RowError> {
+    pub(crate) fn put(
+        &mut self,
+        multihash: Multihash,
+        length: u32,
+        created: Position,
+    ) -> Result<Outcome, ReadRowError> {
         if self.row(&multihash)?.is_some() {
             self.renew(&multihash)?;
             return Ok(Outcome::AlreadyPresent);
@@ -135,11 +140,11 @@ impl<'a> DagRun<'a> {
     }
 
     /// Makes a block invisible and removes its links, unless a pin covers the block.
-    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<RemovalOutcome, RowError> {
-        let Some(row) = self.row(&multihash)? else { return Ok(RemovalOutcome::Absent) };
+    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<BlockRemovalOutcome, ReadRowError> {
+        let Some(row) = self.row(&multihash)? else { return Ok(BlockRemovalOutcome::Absent) };
         let block_refs = self.block_refs(&multihash)?;
         if block_refs.is_held() {
-            return Ok(RemovalOutcome::Held);
+            return Ok(BlockRemovalOutcome::Held);
         }
         self.rows.set(multihash, None);
         self.discharged.push(multihash);
@@ -149,11 +154,11 @@ impl<'a> DagRun<'a> {
         if !block_refs.is_empty() {
             self.refs_records.set(multihash, None);
         }
-        Ok(RemovalOutcome::Removed(row))
+        Ok(BlockRemovalOutcome::Removed(row))
     }
 
     /// Records the links of a visible block. An existing record is kept, since the bytes of the block don't change.
-    pub(crate) fn link(&mut self, parent: DagNodeId, links: DagLinks) -> Result<Outcome, RowError> {
+    pub(crate) fn link(&mut self, parent: DagNodeId, links: DagLinks) -> Result<Outcome, ReadRowError> {
         if self.row(&parent.multihash)?.is_none() {
             return Ok(Outcome::Absent);
         }
@@ -171,7 +176,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
-    pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
+    pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, ReadRowError> {
         let block_refs = self.block_refs(&root.multihash)?;
         if block_refs.pins.contains(&(root.codec, mode)) {
             return Ok(Outcome::AlreadyPinned);
@@ -180,7 +185,7 @@ impl<'a> DagRun<'a> {
             return Ok(Outcome::TooManyCodecs);
         }
         let reach = self.reach(root, mode)?;
-        if reach.extent == WalkExtent::TooLarge {
+        if reach.extent == WalkCompletion::TooLarge {
             return Ok(Outcome::TooLarge);
         }
         if !reach.missing.is_empty() {
@@ -200,7 +205,7 @@ impl<'a> DagRun<'a> {
 
     /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
     /// block can vanish or change.
-    pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
+    pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, ReadRowError> {
         let mut block_refs = self.block_refs(&root.multihash)?;
         if !block_refs.pins.remove(&(root.codec, mode)) {
             return Ok(Outcome::NotPinned);
@@ -214,11 +219,11 @@ impl<'a> DagRun<'a> {
     }
 
     /// Whether a root has an immediate pin.
-    pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, RowError> {
+    pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, ReadRowError> {
         Ok(self.block_refs(&root.multihash)?.pins.contains(&(root.codec, mode)))
     }
 
-    pub(crate) fn has_more_block_refs_than(&self, most: usize) -> Result<bool, RowError> {
+    pub(crate) fn has_more_block_refs_than(&self, most: usize) -> Result<bool, ReadRowError> {
         let stored =
             scan_block_refs(self.view(), self.keys, None, None, most + 1 + self.refs_records.count_changed(|_| true))?;
         let unchanged = stored.iter().filter(|(name, _)| !self.refs_records.is_changed(name)).count();
@@ -226,17 +231,17 @@ impl<'a> DagRun<'a> {
     }
 
     /// Whether any pin covers a block.
-    pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
+    pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, ReadRowError> {
         Ok(self.block_refs(multihash)?.is_held())
     }
 
     /// Whether the block of a held DAG node may have a shared hold under another codec too.
-    pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+    pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         Ok(self.block_refs(&dag_node.multihash)?.may_have_twin())
     }
 
     /// Adds a gradual pin's hold on a visible block. Returns the length of the block.
-    pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+    pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, ReadRowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         block_refs.holders += 1;
         self.set_block_refs(multihash, block_refs);
@@ -244,27 +249,27 @@ impl<'a> DagRun<'a> {
     }
 
     /// Removes a gradual pin's hold on a block. Returns the length of the block.
-    pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+    pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, ReadRowError> {
         self.drop_holder(multihash)?;
         self.length(&multihash)
     }
 
     /// As [`give_back`](Self::give_back), without reading the length.
-    pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), RowError> {
+    pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), ReadRowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         self.count_down(&mut block_refs);
         self.release_held(multihash, block_refs)
     }
 
     /// The links that a pin follows from a DAG node, or the missing part.
-    pub(crate) fn link_lookup(&self, dag_node: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
+    pub(crate) fn link_lookup(&self, dag_node: &DagNodeId, mode: PinMode) -> Result<LinkLookup, ReadRowError> {
         if self.row(&dag_node.multihash)?.is_none() {
-            return Ok(LinkLookup::Lacks(MissingPart::Block));
+            return Ok(LinkLookup::Lacks(MissingDagNodePart::Block));
         }
         if dag_node.is_raw() || mode == PinMode::Direct {
             return Ok(LinkLookup::Known(DagLinks::default()));
         }
-        Ok(self.links(dag_node)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+        Ok(self.links(dag_node)?.map_or(LinkLookup::Lacks(MissingDagNodePart::Links), LinkLookup::Known))
     }
 
     pub(crate) fn view(&self) -> &dyn View {
@@ -292,7 +297,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
-    fn has_capacity(&self, block_refs: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, RowError> {
+    fn has_capacity(&self, block_refs: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, ReadRowError> {
         let mut codecs = block_refs.codecs();
         codecs.insert(new.codec);
         let mut used_slots = codecs.len();
@@ -307,20 +312,20 @@ impl<'a> DagRun<'a> {
     }
 
     /// The blocks that a pin of `root` covers, and the missing parts.
-    fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, RowError> {
+    fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, ReadRowError> {
         DagWalk::from(root, self.limits, |dag_node| self.link_lookup(dag_node, mode))
     }
 
-    fn length(&self, multihash: &Multihash) -> Result<u64, RowError> {
+    fn length(&self, multihash: &Multihash) -> Result<u64, ReadRowError> {
         Ok(self.row(multihash)?.map_or(0, |row| u64::from(row.length)))
     }
 
-    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
+    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<BlockRecord>, ReadRowError> {
         self.rows.get(multihash, || row_in(self.view(), self.keys, multihash))
     }
 
     /// A block's `BlockRefs`; empty if none is stored.
-    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
+    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, ReadRowError> {
         Ok(self.refs_records.get(multihash, || block_refs_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
@@ -331,7 +336,7 @@ impl<'a> DagRun<'a> {
 
     /// Stores `block_refs` with one holder less. If no holder remains, the block's age is reset: imports may have found
     /// the block while a pin held it, and a user may want to pin it again.
-    fn release_held(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), RowError> {
+    fn release_held(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), ReadRowError> {
         if block_refs.holders == 0 {
             self.renew(&multihash)?;
             self.unpinned.push(multihash);
@@ -347,7 +352,7 @@ impl<'a> DagRun<'a> {
         self.refs_records.set(multihash, Some(block_refs).filter(|block_refs| !block_refs.is_empty()));
     }
 
-    fn links(&self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+    fn links(&self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, ReadRowError> {
         self.links_in_memory(dag_node).map_or_else(|| links_in(self.view.as_ref(), self.keys, dag_node), Ok)
     }
 

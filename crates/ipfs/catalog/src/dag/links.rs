@@ -18,7 +18,7 @@ pub struct DagLinks(Arc<[DagNodeId]>);
 /// A block has more links than can be recorded. A block with so many links can't be part of a recursive pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum LinksError {
+pub enum TooManyLinksError {
     /// The block has too many links.
     #[error("a block may link to {LINKS_MAX} others at most")]
     TooMany,
@@ -36,17 +36,20 @@ impl DagLinks {
     /// Of repeated links the first is kept.
     ///
     /// # Errors
-    /// [`LinksError`] beyond [`LINKS_MAX`] or [`LINKS_BYTES_MAX`]. No further links are taken from `links` then.
-    pub fn new(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
+    /// [`TooManyLinksError`] beyond [`LINKS_MAX`] or [`LINKS_BYTES_MAX`]. No further links are taken from `links` then.
+    pub fn new(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, TooManyLinksError> {
         Self::collect(links, check_narrow)
     }
 
     /// Like [`new`](Self::new), with limits high enough for the links of any block of up to 4 MiB.
     ///
     /// # Errors
-    /// [`LinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
-    pub fn wide(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
-        Self::collect(links, |_, bytes| if bytes > WIDE_LINKS_BYTES_MAX { Err(LinksError::TooWide) } else { Ok(()) })
+    /// [`TooManyLinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
+    pub fn wide(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, TooManyLinksError> {
+        Self::collect(
+            links,
+            |_, bytes| if bytes > WIDE_LINKS_BYTES_MAX { Err(TooManyLinksError::TooWide) } else { Ok(()) },
+        )
     }
 
     /// Whether the links are beyond the limits of [`new`](Self::new).
@@ -58,8 +61,8 @@ impl DagLinks {
     /// `check` gets the number of links so far, and their bytes.
     fn collect(
         links: impl IntoIterator<Item = DagNodeId>,
-        check: impl Fn(usize, usize) -> Result<(), LinksError>,
-    ) -> Result<Self, LinksError> {
+        check: impl Fn(usize, usize) -> Result<(), TooManyLinksError>,
+    ) -> Result<Self, TooManyLinksError> {
         // The set keeps the order of insertion, so the hasher's seed affects no result.
         let mut kept = IndexSet::<DagNodeId, RandomState>::default();
         let mut bytes = 0;
@@ -100,11 +103,11 @@ impl Default for DagLinks {
     }
 }
 
-const fn check_narrow(links: usize, bytes: usize) -> Result<(), LinksError> {
+const fn check_narrow(links: usize, bytes: usize) -> Result<(), TooManyLinksError> {
     if links > LINKS_MAX {
-        Err(LinksError::TooMany)
+        Err(TooManyLinksError::TooMany)
     } else if bytes > LINKS_BYTES_MAX {
-        Err(LinksError::TooLong)
+        Err(TooManyLinksError::TooLong)
     } else {
         Ok(())
     }

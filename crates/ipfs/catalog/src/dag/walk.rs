@@ -15,12 +15,12 @@ pub(crate) struct DagWalk {
     pub(crate) found: BTreeSet<Multihash>,
     /// The missing parts in the order of the walk, nearest to the root first.
     pub(crate) missing: Vec<MissingDagNode>,
-    pub(crate) extent: WalkExtent,
+    pub(crate) extent: WalkCompletion,
 }
 
 /// Whether the walk was finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WalkExtent {
+pub(crate) enum WalkCompletion {
     Whole,
     /// The walk reached the limits.
     TooLarge,
@@ -32,12 +32,12 @@ pub struct MissingDagNode {
     /// The DAG node.
     pub dag_node: DagNodeId,
     /// The missing part.
-    pub lack: MissingPart,
+    pub lack: MissingDagNodePart,
 }
 
 /// The missing part of a DAG node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum MissingPart {
+pub enum MissingDagNodePart {
     /// The block isn't visible.
     Block,
     /// The block is visible, but its links under this codec are not recorded.
@@ -48,7 +48,7 @@ pub enum MissingPart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LinkLookup {
     Known(DagLinks),
-    Lacks(MissingPart),
+    Lacks(MissingDagNodePart),
 }
 
 impl DagWalk {
@@ -59,7 +59,7 @@ impl DagWalk {
         limits: PinLimits,
         mut look: impl FnMut(&DagNodeId) -> Result<LinkLookup, E>,
     ) -> Result<Self, E> {
-        let mut reach = Self { found: BTreeSet::new(), missing: Vec::new(), extent: WalkExtent::Whole };
+        let mut reach = Self { found: BTreeSet::new(), missing: Vec::new(), extent: WalkCompletion::Whole };
         let mut met = BTreeSet::from([root]);
         let mut ahead = VecDeque::from([root]);
         let mut links = 0;
@@ -74,7 +74,7 @@ impl DagWalk {
             reach.found.insert(dag_node.multihash);
             links += known.as_slice().len();
             if links > limits.links_max {
-                reach.extent = WalkExtent::TooLarge;
+                reach.extent = WalkCompletion::TooLarge;
                 return Ok(reach);
             }
             for &link in known.as_slice() {
@@ -82,7 +82,7 @@ impl DagWalk {
                     ahead.push_back(link);
                 }
                 if met.len() > limits.dag_nodes_max {
-                    reach.extent = WalkExtent::TooLarge;
+                    reach.extent = WalkCompletion::TooLarge;
                     return Ok(reach);
                 }
             }

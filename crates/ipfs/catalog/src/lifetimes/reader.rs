@@ -9,10 +9,10 @@ use crate::lifetimes::clocks::ClockReports;
 use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
-use crate::reader::{AsOf, CatalogReader};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
 use crate::references::reference::Reference;
-use crate::references::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS};
-use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::references::settings_records::{PIN_EXPIRY_PAUSED, SETTINGS, SettingHeadRecord};
+use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 
@@ -21,7 +21,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn clocks(&self) -> Result<Option<ClockReports>, RowError> {
+    pub fn clocks(&self) -> Result<Option<ClockReports>, ReadRowError> {
         let view = self.view();
         record_in(view.as_ref(), &self.moment(view.as_ref())?.1.clocks())
     }
@@ -30,7 +30,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn expiring(&self, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
+    pub fn expiring(&self, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, ReadRowError> {
         if times.is_empty() {
             return Ok(Vec::new());
         }
@@ -39,47 +39,48 @@ impl<T: Table> CatalogReader<T> {
         let first = keys.expiries_at(*times.start());
         let end = after_prefix(keys.expiries_at(*times.end()));
         let pairs = scan(view.as_ref(), &first, &end, limit.clamp(1, LIST_LIMIT_MAX))?;
-        pairs.iter().map(|(_, record)| decode(record).map_err(|source| RowError::Pin { source })).collect()
+        pairs.iter().map(|(_, record)| decode(record).map_err(|source| ReadRowError::Pin { source })).collect()
     }
 
     /// Whether the cluster setting `pin_expiry_paused` is on. A damaged value counts as on.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn is_expiry_paused(&self) -> Result<AsOf<bool>, RowError> {
+    pub fn is_expiry_paused(&self) -> Result<ValueAtLogPosition<bool>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let target = |name: String| {
             let found: Option<Reference> = record_in(view.as_ref(), &keys.reference(&name))?;
-            Ok::<_, RowError>(found.map(|reference| reference.target))
+            Ok::<_, ReadRowError>(found.map(|reference| reference.target))
         };
-        let value = match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<KeyRecord>()) {
-            None | Some(Ok(KeyRecord { value: None, .. })) => false,
-            Some(Ok(KeyRecord { value: Some(runs), .. })) => {
-                // A valid value is shorter than one part.
-                let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
-                texts.collect::<Result<Option<String>, RowError>>()?.as_deref() != Some("false")
-            }
-            Some(Err(_)) => true,
-        };
-        Ok(AsOf { position, value })
+        let value =
+            match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<SettingHeadRecord>()) {
+                None | Some(Ok(SettingHeadRecord { value: None, .. })) => false,
+                Some(Ok(SettingHeadRecord { value: Some(runs), .. })) => {
+                    // A valid value is shorter than one part.
+                    let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
+                    texts.collect::<Result<Option<String>, ReadRowError>>()?.as_deref() != Some("false")
+                }
+                Some(Err(_)) => true,
+            };
+        Ok(ValueAtLogPosition { position, value })
     }
 
     /// A reference's retention record; `None` if it retains no versions.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn retention(&self, name: &Label) -> Result<AsOf<Option<ReferenceRetention>>, RowError> {
+    pub fn retention(&self, name: &Label) -> Result<ValueAtLogPosition<Option<ReferenceRetention>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
+        Ok(ValueAtLogPosition { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
     }
 
     /// A page of the references that keep versions, from the first name after `after`; empty at the end.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn retentions(&self, after: Option<&Label>) -> Result<Vec<(Label, ReferenceRetention)>, RowError> {
+    pub fn retentions(&self, after: Option<&Label>) -> Result<Vec<(Label, ReferenceRetention)>, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let all = keys.retention("");
@@ -89,6 +90,6 @@ impl<T: Table> CatalogReader<T> {
             Ok((name.ok_or(DecodeRecordError::Pin)?, decode(&record)?))
         };
         let pairs = scan(view.as_ref(), &first, &after_prefix(all.clone()), LIST_LIMIT_MAX)?;
-        pairs.into_iter().map(named).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+        pairs.into_iter().map(named).collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 }

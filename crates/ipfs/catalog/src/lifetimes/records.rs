@@ -6,7 +6,7 @@ use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
@@ -25,12 +25,12 @@ impl PinStore {
         }
     }
 
-    pub(crate) fn retention(&self, view: &dyn View, name: &str) -> Result<Option<ReferenceRetention>, RowError> {
+    pub(crate) fn retention(&self, view: &dyn View, name: &str) -> Result<Option<ReferenceRetention>, ReadRowError> {
         self.record(view, &self.keys.retention(name))
     }
 
     /// Whether a reference retains the pin as one of its versions.
-    pub(crate) fn is_version(&self, view: &dyn View, id: &PinId, pin: &GradualPin) -> Result<bool, RowError> {
+    pub(crate) fn is_version(&self, view: &dyn View, id: &PinId, pin: &GradualPin) -> Result<bool, ReadRowError> {
         let Some(name) = pin.name.kept_reference() else { return Ok(false) };
         Ok(self.retention(view, name)?.is_some_and(|retention| retention.pins.contains(id)))
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
-use crate::references::reserved::Reserved;
+use crate::references::reserved::ReservedReferenceKind;
 
 /// The versions that a reference keeps pinned.
 ///
@@ -40,7 +40,11 @@ impl Label {
     /// The pin name for the versions of this reference. `None` if the name is too long, or is reserved.
     #[must_use]
     pub fn version_pin(&self) -> Option<Self> {
-        if Reserved::covers(self.as_str()) { None } else { Self::new(format!("{VERSION_PINS}{self}")).ok() }
+        if ReservedReferenceKind::covers(self.as_str()) {
+            None
+        } else {
+            Self::new(format!("{VERSION_PINS}{self}")).ok()
+        }
     }
 
     /// The reference whose versions have this name.

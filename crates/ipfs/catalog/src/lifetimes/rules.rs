@@ -18,7 +18,7 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::reference::Reference;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
@@ -27,7 +27,7 @@ impl PinRules<'_, '_> {
         &mut self,
         position: Position,
         command: LifetimeCommand,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         if self.gradual.owner().is_some() {
             return Ok(DagOutcome::NotAllowed);
         }
@@ -76,7 +76,7 @@ impl PinRules<'_, '_> {
 
     /// Ends the round of clock reports. Changes nothing in a catalog without reports, which may be in an earlier
     /// format.
-    pub(crate) fn forget_clocks(&mut self) -> Result<(), RowError> {
+    pub(crate) fn forget_clocks(&mut self) -> Result<(), ReadRowError> {
         let key = self.gradual.store.keys.clocks();
         if self.gradual.store.has(self.dag.view(), &key)? {
             self.gradual.begin(self.dag)?;
@@ -86,7 +86,7 @@ impl PinRules<'_, '_> {
     }
 
     /// See [`SetExpiry`](crate::RequestCommand::SetExpiry).
-    pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<DagOutcome, RowError> {
+    pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<DagOutcome, ReadRowError> {
         let root = request.scope();
         let mode = request.mode;
         let expires = self.gradual.asked_expiry();
@@ -115,7 +115,7 @@ impl PinRules<'_, '_> {
 
     /// Runs after each command. If the command has moved a reference, changed its retention or completed a version,
     /// this gives the target a version pin (a new one gets `new_id`) and releases surplus versions.
-    pub(crate) fn keep_versions(&mut self, position: Position, new_id: PinId) -> Result<(), RowError> {
+    pub(crate) fn keep_versions(&mut self, position: Position, new_id: PinId) -> Result<(), ReadRowError> {
         let Some((name, author)) = self.gradual.reviewed.take() else { return Ok(()) };
         let Some(pin_name) = name.version_pin() else { return Ok(()) };
         let Some(mut retention) = self.retention(&name)? else { return Ok(()) };
@@ -162,7 +162,7 @@ impl PinRules<'_, '_> {
         new_id: PinId,
         mut wanted: GradualPin,
         author: Option<&CommandAuthor>,
-    ) -> Result<PinId, RowError> {
+    ) -> Result<PinId, ReadRowError> {
         let root = wanted.root_with_cid_version();
         let alike = |owner| self.gradual.named(self.dag, owner, root, wanted.mode, &wanted.name);
         let mut found = alike(author.and_then(|author| author.owner.as_ref()))?;
@@ -185,17 +185,17 @@ impl PinRules<'_, '_> {
         name: &Label,
         retention: Option<&ReferenceRetention>,
         former: &[PinId],
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         let store = &mut self.gradual.store;
         store.set_ledger(self.dag.view(), store.keys.retention(name.as_str()), retention.map(encode))?;
         former.iter().try_for_each(|pin| self.gradual.release(self.dag, pin).map(drop))
     }
 
-    fn retention(&self, name: &Label) -> Result<Option<ReferenceRetention>, RowError> {
+    fn retention(&self, name: &Label) -> Result<Option<ReferenceRetention>, ReadRowError> {
         self.gradual.store.retention(self.dag.view(), name.as_str())
     }
 
-    fn clocks(&self, position: Position) -> Result<Option<ClockReports>, RowError> {
+    fn clocks(&self, position: Position) -> Result<Option<ClockReports>, ReadRowError> {
         let clocks = self.gradual.store.record::<ClockReports>(self.dag.view(), &self.gradual.store.keys.clocks())?;
         Ok(clocks.filter(|clocks| clocks.round.term == position.term))
     }

@@ -6,29 +6,29 @@ use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::lists::tag::IndexKeyTag;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::{RowError, record_in};
+use crate::storage::consistent_view::{ReadRowError, record_in};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
 /// Tracks which older pins still have to be indexed. The record exists from when the cluster version is raised until
 /// the index is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct IndexBacklog {
+pub(crate) struct PinIndexBacklog {
     /// The index has the pins up to here.
     pub(crate) done: Option<PinCursor>,
     /// The command that raised the version, if any. The index has all later gradual pins.
     raise: Option<PinId>,
 }
 
-impl IndexBacklog {
+impl PinIndexBacklog {
     /// Loads the backlog; `None` if the index is complete.
-    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, RowError> {
+    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, ReadRowError> {
         if version_in(view, keys)? < ClusterVersion::Upkeep {
             return Ok(Some(Self::default()));
         }
@@ -54,7 +54,7 @@ impl IndexBacklog {
     }
 
     /// Starts indexing when the command `raise` raises the cluster version. A small catalog is indexed at once.
-    pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
+    pub(crate) fn begin(store: &mut PinStore, dag: &DagRecordOverlay<'_>, raise: PinId) -> Result<(), ReadRowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
         if pins > SMALL as u64 || dag.has_more_block_refs_than(SMALL)? {
             store.add(RecordKind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
@@ -63,7 +63,11 @@ impl IndexBacklog {
     }
 
     /// Applies [`RequestCommand::IndexPins`].
-    pub(crate) fn advance(store: &mut PinStore, view: &dyn View, through: Option<PinCursor>) -> Result<(), RowError> {
+    pub(crate) fn advance(
+        store: &mut PinStore,
+        view: &dyn View,
+        through: Option<PinCursor>,
+    ) -> Result<(), ReadRowError> {
         let key = Self::key(store.keys);
         match store.record::<Self>(view, &key)? {
             None => {}
@@ -80,10 +84,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn next_index_step(&self) -> Result<Option<RequestCommand>, RowError> {
-        let backlog: Option<IndexBacklog> = {
+    pub fn next_index_step(&self) -> Result<Option<RequestCommand>, ReadRowError> {
+        let backlog: Option<PinIndexBacklog> = {
             let view = self.view();
-            record_in(view.as_ref(), &IndexBacklog::key(self.moment(view.as_ref())?.1))?
+            record_in(view.as_ref(), &PinIndexBacklog::key(self.moment(view.as_ref())?.1))?
         };
         let Some(backlog) = backlog else { return Ok(None) };
         let next = self.pins(backlog.done, LIST_LIMIT_MAX)?.value.next;

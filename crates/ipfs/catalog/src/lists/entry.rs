@@ -14,7 +14,7 @@ use crate::pins::notes::PIN_REQUEST_NOTE;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::ListedPin;
-use crate::storage::consistent_view::{RowError, pin_in};
+use crate::storage::consistent_view::{ReadRowError, pin_in};
 use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, encode};
 
@@ -107,8 +107,8 @@ pub(crate) fn named(keys: KeySpace, owner: Option<&Owner>, name: &str) -> Vec<u8
 }
 
 /// The pin with this rank.
-pub(crate) fn pin_at(view: &dyn View, keys: KeySpace, rank: &[u8]) -> Result<Option<ListedPin>, RowError> {
-    let damaged = || RowError::Pin { source: DecodeRecordError::Pin };
+pub(crate) fn pin_at(view: &dyn View, keys: KeySpace, rank: &[u8]) -> Result<Option<ListedPin>, ReadRowError> {
+    let damaged = || ReadRowError::Pin { source: DecodeRecordError::Pin };
     let (&[.., kind], rest) = rank.split_first_chunk::<9>().ok_or_else(damaged)?;
     let (first, rest) = rest.split_first_chunk().ok_or_else(damaged)?;
     let first = u64::from_be_bytes(*first);

@@ -3,15 +3,15 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::{Table, View};
 
-use crate::lists::backlog::IndexBacklog;
+use crate::lists::backlog::PinIndexBacklog;
 use crate::lists::entry::{PinListEntry, named, pin_at};
 use crate::lists::query::{PinListPosition, PinQuery, QueryPosition};
-use crate::lists::timeline::{AgeSpan, PinTimeline, age_of, ranks};
+use crate::lists::timeline::{PinAgeRange, PinTimeline, age_of, ranks};
 use crate::owners::owner::Owner;
 use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, PinPage, pins_in};
-use crate::reader::{AsOf, CatalogReader};
-use crate::storage::consistent_view::RowError;
+use crate::reader::{CatalogReader, ValueAtLogPosition};
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::KeySpace;
 use crate::storage::record::decode;
 
@@ -29,17 +29,17 @@ impl<T: Table> CatalogReader<T> {
         query: &PinQuery,
         after: Option<PinListPosition>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<ListedPin, PinListPosition>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<ListedPin, PinListPosition>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let search = PinSearch { view: view.as_ref(), keys, owner, query, limit: limit.clamp(1, LIST_LIMIT_MAX) };
         let value = match after {
             Some(PinListPosition(QueryPosition::Scan(after))) => search.scan(after),
             Some(PinListPosition(QueryPosition::Index(from))) => search.look_up(from),
-            None if IndexBacklog::load(search.view, keys)?.is_some() => search.scan(None),
+            None if PinIndexBacklog::load(search.view, keys)?.is_some() => search.scan(None),
             None => search.look_up(Vec::new()),
         }?;
-        Ok(AsOf { position, value })
+        Ok(ValueAtLogPosition { position, value })
     }
 
     /// The number of pins that a [search](Self::search_pins) finds, from counters. `None` for a query with a name, and
@@ -47,20 +47,24 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn count_pins(&self, owner: Option<&Owner>, query: &PinQuery) -> Result<AsOf<Option<u64>>, RowError> {
+    pub fn count_pins(
+        &self,
+        owner: Option<&Owner>,
+        query: &PinQuery,
+    ) -> Result<ValueAtLogPosition<Option<u64>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        if query.name.is_some() || IndexBacklog::load(view.as_ref(), keys)?.is_some() {
-            return Ok(AsOf { position, value: None });
+        if query.name.is_some() || PinIndexBacklog::load(view.as_ref(), keys)?.is_some() {
+            return Ok(ValueAtLogPosition { position, value: None });
         }
         let mut sum = 0_u64;
         if let Some((first, last)) = query.ages() {
             for timeline in query.classes().map(|class| PinTimeline::new(keys, owner, class)) {
-                let from = |age| timeline.count(view.as_ref(), AgeSpan::ROOT, age);
+                let from = |age| timeline.count(view.as_ref(), PinAgeRange::ROOT, age);
                 sum = sum.saturating_add(from(first)?.saturating_sub(last.checked_add(1).map_or(Ok(0), from)?));
             }
         }
-        Ok(AsOf { position, value: Some(sum) })
+        Ok(ValueAtLogPosition { position, value: Some(sum) })
     }
 }
 
@@ -73,7 +77,7 @@ struct PinSearch<'a> {
 }
 
 impl PinSearch<'_> {
-    fn look_up(&self, from: Vec<u8>) -> Result<PinPage<ListedPin, PinListPosition>, RowError> {
+    fn look_up(&self, from: Vec<u8>) -> Result<PinPage<ListedPin, PinListPosition>, ReadRowError> {
         let Self { view, keys, owner, query, limit } = *self;
         let mut page = PinPage { items: Vec::new(), next: None };
         let Some((first, last)) = query.ages().filter(|(_, last)| age_of(&from) <= *last) else { return Ok(page) };
@@ -86,7 +90,7 @@ impl PinSearch<'_> {
         } else {
             looks = if query.name.is_some() { LIST_LIMIT_MAX } else { limit };
             for class in query.classes() {
-                found.extend(PinTimeline::new(keys, owner, class).page(view, AgeSpan::ROOT, &from, looks + 1)?);
+                found.extend(PinTimeline::new(keys, owner, class).page(view, PinAgeRange::ROOT, &from, looks + 1)?);
             }
             found.sort();
         }
@@ -95,14 +99,14 @@ impl PinSearch<'_> {
                 page.next = Some(PinListPosition(QueryPosition::Index(rank)));
                 break;
             }
-            if query.takes_name(&decode::<String>(&name).map_err(|source| RowError::Pin { source })?) {
+            if query.takes_name(&decode::<String>(&name).map_err(|source| ReadRowError::Pin { source })?) {
                 page.items.extend(pin_at(view, keys, &rank)?.filter(|pin| self.takes(pin)));
             }
         }
         Ok(page)
     }
 
-    fn scan(&self, after: Option<PinCursor>) -> Result<PinPage<ListedPin, PinListPosition>, RowError> {
+    fn scan(&self, after: Option<PinCursor>) -> Result<PinPage<ListedPin, PinListPosition>, ReadRowError> {
         let PinPage { mut items, mut next } = pins_in(self.view, self.keys, after, LIST_LIMIT_MAX)?;
         items.retain(|pin| self.takes(pin));
         if let Some(surplus) = items.get(self.limit).map(ListedPin::cursor) {

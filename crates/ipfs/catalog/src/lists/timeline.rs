@@ -8,7 +8,7 @@ use blockraft_table::table::{Pair, View};
 
 use crate::lists::tag::IndexKeyTag;
 use crate::owners::owner::Owner;
-use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
@@ -31,7 +31,7 @@ pub(crate) type SpanCounts = Vec<(u16, u64)>;
 
 /// A node of the tree: a range of ages.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AgeSpan {
+pub(crate) struct PinAgeRange {
     /// The number of low bits in which the span's ages differ.
     bits: u8,
     first: u64,
@@ -49,16 +49,16 @@ impl PinTimeline {
     }
 
     /// Parses the part of a counter's key after the tag.
-    pub(crate) fn of_counter(keys: KeySpace, key: &[u8]) -> Option<(Self, AgeSpan)> {
+    pub(crate) fn of_counter(keys: KeySpace, key: &[u8]) -> Option<(Self, PinAgeRange)> {
         let (name, &[bits, first @ ..]) = key.split_last_chunk::<9>()?;
-        let span = AgeSpan { bits, first: u64::from_be_bytes(first) };
+        let span = PinAgeRange { bits, first: u64::from_be_bytes(first) };
         LEVELS.contains(&bits).then(|| (Self::named(keys, name), span))
     }
 
     /// For each level of the tree, the key of the counter that covers a timestamp, and the part of its span that
     /// contains the timestamp.
     pub(crate) fn path(&self, moment: u64) -> [(Vec<u8>, u16); LEVELS.len()] {
-        let mut span = AgeSpan::ROOT;
+        let mut span = PinAgeRange::ROOT;
         LEVELS.map(|_| {
             let number = u16::try_from((!moment - span.first) >> span.part(0).bits).unwrap_or(u16::MAX);
             let key = self.counter(span);
@@ -68,7 +68,7 @@ impl PinTimeline {
     }
 
     /// The number of pins in a span whose age is at least `age`.
-    pub(crate) fn count(&self, view: &dyn View, span: AgeSpan, age: u64) -> Result<u64, RowError> {
+    pub(crate) fn count(&self, view: &dyn View, span: PinAgeRange, age: u64) -> Result<u64, ReadRowError> {
         let mut sum = 0_u64;
         if span.is_leaf() {
             let mut from = age.to_be_bytes().to_vec();
@@ -89,10 +89,10 @@ impl PinTimeline {
     pub(crate) fn page(
         &self,
         view: &dyn View,
-        span: AgeSpan,
+        span: PinAgeRange,
         from: &[u8],
         limit: usize,
-    ) -> Result<Vec<Pair>, RowError> {
+    ) -> Result<Vec<Pair>, ReadRowError> {
         if span.is_leaf() {
             return self.leaf(view, span, from, limit);
         }
@@ -111,22 +111,22 @@ impl PinTimeline {
     pub(crate) fn parts(
         &self,
         view: &dyn View,
-        span: AgeSpan,
-    ) -> Result<impl Iterator<Item = (AgeSpan, u64)>, RowError> {
+        span: PinAgeRange,
+    ) -> Result<impl Iterator<Item = (PinAgeRange, u64)>, ReadRowError> {
         let counter: SpanCounts = record_in(view, &self.counter(span))?.unwrap_or_default();
         Ok(counter.into_iter().map(move |(number, pins)| (span.part(number), pins)))
     }
 
-    fn leaf(&self, view: &dyn View, span: AgeSpan, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    fn leaf(&self, view: &dyn View, span: PinAgeRange, from: &[u8], limit: usize) -> Result<Vec<Pair>, ReadRowError> {
         ranks(view, &self.entries, from.max(&span.first.to_be_bytes()[..]), span.last(), limit)
     }
 
-    fn counter(&self, span: AgeSpan) -> Vec<u8> {
+    fn counter(&self, span: PinAgeRange) -> Vec<u8> {
         [&self.counters[..], &[span.bits], &span.first.to_be_bytes()].concat()
     }
 }
 
-impl AgeSpan {
+impl PinAgeRange {
     pub(crate) const ROOT: Self = Self { bits: 64, first: 0 };
 
     fn part(self, number: u16) -> Self {
@@ -150,7 +150,7 @@ pub(crate) fn ranks(
     from: &[u8],
     last: u64,
     limit: usize,
-) -> Result<Vec<Pair>, RowError> {
+) -> Result<Vec<Pair>, ReadRowError> {
     let pairs = scan(view, &[start, from].concat(), &after_prefix([start, &last.to_be_bytes()].concat()), limit)?;
     Ok(pairs.into_iter().map(|(key, record)| (key.get(start.len()..).unwrap_or_default().to_vec(), record)).collect())
 }

@@ -8,16 +8,16 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::View;
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::dag::dag_run::DagRun;
-use crate::lists::backlog::IndexBacklog;
+use crate::dag::dag_run::DagRecordOverlay;
+use crate::lists::backlog::PinIndexBacklog;
 use crate::lists::entry::PinListEntry;
 use crate::lists::timeline::SpanCounts;
-use crate::pins::gradual::GradualRun;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, pins_in};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
-use crate::storage::consistent_view::{RowError, block_refs_in, pin_in};
+use crate::storage::consistent_view::{ReadRowError, block_refs_in, pin_in};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
@@ -25,7 +25,7 @@ use crate::storage::record::encode;
 type CounterChanges = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
 
 /// Call once, after the last command of the run.
-pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result<(), RowError> {
+pub(crate) fn update_index(gradual: &mut GradualPinOverlay, dag: &DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
     let view = dag.view();
     let keys = gradual.store.keys;
     if !dag.repinned.is_empty() && version_in(view, keys)? >= ClusterVersion::Upkeep {
@@ -34,12 +34,12 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
     if !gradual.knows_upkeep() {
         return Ok(());
     }
-    let old = IndexBacklog::load(view, keys)?;
-    let new = gradual.store.record(view, &IndexBacklog::key(keys))?;
+    let old = PinIndexBacklog::load(view, keys)?;
+    let new = gradual.store.record(view, &PinIndexBacklog::key(keys))?;
     let mut pin_cursors = caught_up(view, keys, old, new)?;
     pin_cursors.extend(dag.repinned.iter().map(|root| PinCursor::Immediate(Some(*root))));
     for key in gradual.store.records.changed_keys(keys.first(RecordKind::Pins)..keys.end(RecordKind::Pins)) {
-        pin_cursors.insert(PinCursor::Gradual(keys.pin_id(key).map_err(|source| RowError::Pin { source })?));
+        pin_cursors.insert(PinCursor::Gradual(keys.pin_id(key).map_err(|source| ReadRowError::Pin { source })?));
     }
     let mut changes = CounterChanges::new();
     for pin_cursor in pin_cursors {
@@ -52,8 +52,8 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
             }
             PinCursor::Immediate(None) => continue,
         };
-        before.retain(|_| IndexBacklog::is_indexed(old, pin_cursor));
-        after.retain(|_| IndexBacklog::is_indexed(new, pin_cursor));
+        before.retain(|_| PinIndexBacklog::is_indexed(old, pin_cursor));
+        after.retain(|_| PinIndexBacklog::is_indexed(new, pin_cursor));
         for entry in before.iter().filter(|entry| !after.contains(entry)) {
             entry.records(keys).for_each(|(key, _)| gradual.store.take(RecordKind::Ledger, key));
             count(&mut changes, keys, entry, -1);
@@ -70,9 +70,9 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
 fn caught_up(
     view: &dyn View,
     keys: KeySpace,
-    old: Option<IndexBacklog>,
-    new: Option<IndexBacklog>,
-) -> Result<BTreeSet<PinCursor>, RowError> {
+    old: Option<PinIndexBacklog>,
+    new: Option<PinIndexBacklog>,
+) -> Result<BTreeSet<PinCursor>, ReadRowError> {
     let mut pin_cursors = BTreeSet::new();
     let Some(old) = old else { return Ok(pin_cursors) };
     let mut after = old.done;
@@ -96,7 +96,7 @@ fn write_counter(
     view: &dyn View,
     key: Vec<u8>,
     changes: BTreeMap<u16, i64>,
-) -> Result<(), RowError> {
+) -> Result<(), ReadRowError> {
     let before: Option<SpanCounts> = store.record(view, &key)?;
     let mut parts: BTreeMap<u16, u64> = before.iter().flatten().copied().collect();
     for (part, change) in changes {

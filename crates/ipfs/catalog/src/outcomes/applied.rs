@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::commands::batch::DecodeBatchError;
 use crate::outcomes::dag_outcome::AnyOutcome;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use blockraft_table::table::WriteError;
 
 /// The result of applying one entry.
@@ -87,7 +87,7 @@ pub enum ApplyError {
         position: Position,
         /// The reason.
         #[source]
-        source: RowError,
+        source: ReadRowError,
     },
     /// The entries could not be written.
     #[error("writing the catalog changes of the log entries up to {position}")]

@@ -1,7 +1,7 @@
 //! The possible outcomes of each command, as one enum per command.
 //!
 //! A replica stores and sends outcomes as the single enum [`Outcome`], since the bytes of outcomes are part of formats.
-//! The caller of a command converts the outcome into the enum of the command. A [`ForeignOutcome`] reports an outcome
+//! The caller of a command converts the outcome into the enum of the command. A [`MismatchedCommandOutcome`] reports an outcome
 //! that belongs to another command.
 
 use thiserror::Error;
@@ -14,7 +14,7 @@ use crate::outcomes::outcome::Outcome;
 /// If a request id is reused, the session returns the outcome of the command that used the id first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[error("the outcome {outcome:?} doesn't match the submitted command")]
-pub struct ForeignOutcome {
+pub struct MismatchedCommandOutcome {
     /// The outcome.
     pub outcome: Outcome,
 }
@@ -39,13 +39,13 @@ macro_rules! command_outcomes {
         }
 
         impl TryFrom<Outcome> for $Answer {
-            type Error = ForeignOutcome;
+            type Error = MismatchedCommandOutcome;
 
-            fn try_from(outcome: Outcome) -> Result<Self, ForeignOutcome> {
+            fn try_from(outcome: Outcome) -> Result<Self, MismatchedCommandOutcome> {
                 $(if outcome == Outcome::$outcome {
                     return Ok(Self::$name);
                 })+
-                Err(ForeignOutcome { outcome })
+                Err(MismatchedCommandOutcome { outcome })
             }
         }
 

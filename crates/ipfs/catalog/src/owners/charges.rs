@@ -12,7 +12,7 @@ use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encod
 
 /// The charges for one block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BlockCharges {
+pub(crate) struct BlockQuotaCharges {
     /// The last entry that announced a put of the block.
     pub(crate) announced: LogIndex,
     /// The bytes that each owner has paid.
@@ -22,7 +22,7 @@ pub(crate) struct BlockCharges {
     pub(crate) uploads: BTreeMap<Owner, BTreeSet<u64>>,
 }
 
-impl BlockCharges {
+impl BlockQuotaCharges {
     pub(crate) fn key(keys: KeySpace, multihash: &Multihash) -> Vec<u8> {
         [&keys.ledger(CHARGES), multihash.as_bytes()].concat()
     }

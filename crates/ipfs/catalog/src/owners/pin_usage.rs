@@ -9,19 +9,19 @@ use serde::{Deserialize, Serialize};
 use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
 use crate::owners::record::{OWNERS, OwnerUsage};
-use crate::pins::gradual::GradualRun;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
 /// For one owner and root, the number of pins with each [counted size](counted_bytes). Stored for two pins or more.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RootSizes(BTreeMap<u64, u64>);
+pub(crate) struct RootPinSizeCounts(BTreeMap<u64, u64>);
 
-impl RootSizes {
+impl RootPinSizeCounts {
     pub(crate) fn key(keys: KeySpace, owner: &Owner, root: &DagNodeId) -> Vec<u8> {
         let codec = root.codec.0.to_be_bytes();
         [&keys.ledger(ROOT_SIZES), root.multihash.as_bytes(), &codec, owner.as_str().as_bytes()].concat()
@@ -53,7 +53,7 @@ pub(crate) fn counted_bytes(pin: &GradualPin) -> u64 {
     if pin.phase == PinPhase::Filling && pin.terms.waits && pin.holding == HoldMode::Private { 0 } else { pin.bytes }
 }
 
-impl GradualRun {
+impl GradualPinOverlay {
     /// Updates the owner's usage after a pin's record has changed. The index by root must be up to date for all other
     /// pins.
     pub(crate) fn count_usage(
@@ -62,7 +62,7 @@ impl GradualRun {
         id: PinId,
         before: Option<&GradualPin>,
         after: Option<&GradualPin>,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         let old = before.and_then(OwnerUsage::of_pin);
         let new = after.and_then(OwnerUsage::of_pin);
         if old == new && (!self.knows_hosting() || before.map(counted_bytes) == after.map(counted_bytes)) {
@@ -84,7 +84,7 @@ impl GradualRun {
     }
 
     /// Converts the usage of all owners from the earlier rule, by which every pin counted in full.
-    pub(crate) fn convert_usage(&mut self, view: &dyn View) -> Result<(), RowError> {
+    pub(crate) fn convert_usage(&mut self, view: &dyn View) -> Result<(), ReadRowError> {
         let keys = self.store.keys;
         if self.page(view, &keys.ledger(OWNERS), None, 1)?.is_empty() {
             return Ok(());
@@ -92,8 +92,8 @@ impl GradualRun {
         self.each(view, &keys.first(RecordKind::Pins), |this, record| {
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
-            let key = RootSizes::key(keys, owner, &pin.root);
-            let mut sizes = RootSizes::default();
+            let key = RootPinSizeCounts::key(keys, owner, &pin.root);
+            let mut sizes = RootPinSizeCounts::default();
             // Otherwise an earlier pin has counted the root.
             if !this.store.has(view, &key)? {
                 this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
@@ -114,11 +114,11 @@ impl GradualRun {
     }
 
     /// Returns by how much the owner's usage falls.
-    fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, RowError> {
-        let key = RootSizes::key(self.store.keys, owner, &pin.root);
+    fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, ReadRowError> {
+        let key = RootPinSizeCounts::key(self.store.keys, owner, &pin.root);
         let bytes = counted_bytes(pin);
         self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [pin.bytes - bytes, 0])?;
-        let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
+        let Some(mut sizes) = self.store.record::<RootPinSizeCounts>(view, &key)? else { return Ok(bytes) };
         self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
         sizes.0.retain(|_, pins| *pins > 0);
         self.store.write(RecordKind::Ledger, key, true, sizes.is_stored().then(|| encode(&sizes)));
@@ -126,14 +126,18 @@ impl GradualRun {
     }
 
     /// Returns by how much the owner's usage grows.
-    fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, RowError> {
+    fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, ReadRowError> {
         let mut sizes = self.other_sizes(view, owner, id, &pin.root)?;
         let bytes = counted_bytes(pin);
         self.change_uncharged(view, owner, |uncharged| &mut uncharged.requested_bytes, [0, pin.bytes - bytes])?;
         let growth = bytes.saturating_sub(sizes.largest());
         sizes.add(pin);
         if sizes.is_stored() {
-            self.store.set_ledger(view, RootSizes::key(self.store.keys, owner, &pin.root), Some(encode(&sizes)))?;
+            self.store.set_ledger(
+                view,
+                RootPinSizeCounts::key(self.store.keys, owner, &pin.root),
+                Some(encode(&sizes)),
+            )?;
         }
         Ok(growth)
     }
@@ -145,11 +149,11 @@ impl GradualRun {
         owner: &Owner,
         id: PinId,
         root: &DagNodeId,
-    ) -> Result<RootSizes, RowError> {
-        if let Some(sizes) = self.store.record(view, &RootSizes::key(self.store.keys, owner, root))? {
+    ) -> Result<RootPinSizeCounts, ReadRowError> {
+        if let Some(sizes) = self.store.record(view, &RootPinSizeCounts::key(self.store.keys, owner, root))? {
             return Ok(sizes);
         }
-        let mut sizes = RootSizes::default();
+        let mut sizes = RootPinSizeCounts::default();
         // There is at most one other pin, and a pin that is being renamed may have two keys.
         for (_, other) in self.page(view, &self.store.keys.roots_by(root, owner), None, 3)? {
             let other: PinId = decode(&other).map_err(damaged)?;
@@ -160,9 +164,9 @@ impl GradualRun {
         Ok(sizes)
     }
 
-    fn add_size(&self, view: &dyn View, id: &PinId, sizes: &mut RootSizes) -> Result<(), RowError> {
+    fn add_size(&self, view: &dyn View, id: &PinId, sizes: &mut RootPinSizeCounts) -> Result<(), ReadRowError> {
         let record = self.store.records.get(view, &self.store.keys.pin(id));
-        if let Some(record) = record.map_err(|source| RowError::Table { source })? {
+        if let Some(record) = record.map_err(|source| ReadRowError::Table { source })? {
             sizes.add(&GradualPin::decode(&record).map_err(damaged)?);
         }
         Ok(())
@@ -172,8 +176,8 @@ impl GradualRun {
         &mut self,
         view: &dyn View,
         prefix: &[u8],
-        mut visit: impl FnMut(&mut Self, &[u8]) -> Result<(), RowError>,
-    ) -> Result<(), RowError> {
+        mut visit: impl FnMut(&mut Self, &[u8]) -> Result<(), ReadRowError>,
+    ) -> Result<(), ReadRowError> {
         let mut after = None;
         loop {
             let pairs = self.page(view, prefix, after, PAGE)?;
@@ -189,19 +193,19 @@ impl GradualRun {
         prefix: &[u8],
         after: Option<Vec<u8>>,
         limit: usize,
-    ) -> Result<Vec<Pair>, RowError> {
+    ) -> Result<Vec<Pair>, ReadRowError> {
         let first = after.map_or_else(|| prefix.to_vec(), behind);
         let end = after_prefix(prefix.to_vec());
         let pairs = self.store.records.scan(view, KeyRange { first: &first, end: &end }, limit);
-        pairs.map_err(|source| RowError::Table { source })
+        pairs.map_err(|source| ReadRowError::Table { source })
     }
 }
 
-const fn damaged(source: DecodeRecordError) -> RowError {
-    RowError::Pin { source }
+const fn damaged(source: DecodeRecordError) -> ReadRowError {
+    ReadRowError::Pin { source }
 }
 
-/// The tag of [`RootSizes`] in the ledger.
+/// The tag of [`RootPinSizeCounts`] in the ledger.
 pub(crate) const ROOT_SIZES: u8 = b's';
 
 const PAGE: usize = 256;

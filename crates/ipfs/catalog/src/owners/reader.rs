@@ -10,16 +10,16 @@ use blockraft_types::LogIndex;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
 use crate::owners::change::{OwnerChange, may_keep};
-use crate::owners::charges::{BlockCharges, CHARGES};
+use crate::owners::charges::{BlockQuotaCharges, CHARGES};
 use crate::owners::owner::Owner;
-use crate::owners::pin_usage::RootSizes;
+use crate::owners::pin_usage::RootPinSizeCounts;
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::uncharged_bytes::{BlockOrigin, HAS_ORIGINS, UNCHARGED, UnchargedBytes, garbage_of};
+use crate::owners::uncharged_bytes::{BytesOutsideQuota, HAS_ORIGINS, SoleUploaderRecord, UNCHARGED, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, HoldMode};
 use crate::pins::pin_reader::PinPage;
 use crate::pins::totals::version_in;
-use crate::reader::{AsOf, CatalogReader, RowPage};
-use crate::storage::consistent_view::{RowError, record_in, row_in, scan};
+use crate::reader::{BlockRowPage, CatalogReader, ValueAtLogPosition};
+use crate::storage::consistent_view::{ReadRowError, record_in, row_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 
@@ -30,21 +30,24 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn owner(&self, owner: &Owner) -> Result<AsOf<Option<OwnerRecord>>, RowError> {
+    pub fn owner(&self, owner: &Owner) -> Result<ValueAtLogPosition<Option<OwnerRecord>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &OwnerRecord::key(keys, owner))? })
+        Ok(ValueAtLogPosition { position, value: record_in(view.as_ref(), &OwnerRecord::key(keys, owner))? })
     }
 
     /// Lists the owners by name. `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn owners(&self, after: Option<&Owner>, limit: usize) -> Result<AsOf<OwnerPage>, RowError> {
+    pub fn owners(&self, after: Option<&Owner>, limit: usize) -> Result<ValueAtLogPosition<OwnerPage>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let after = after.map(|after| OwnerRecord::key(keys, after));
-        Ok(AsOf { position, value: page(view.as_ref(), &keys.ledger(OWNERS), after, limit, OwnerRecord::decode)? })
+        Ok(ValueAtLogPosition {
+            position,
+            value: page(view.as_ref(), &keys.ledger(OWNERS), after, limit, OwnerRecord::decode)?,
+        })
     }
 
     /// The absent blocks, among the next [`LIST_LIMIT_MAX`] charged ones, whose last charge is no later than `through`.
@@ -55,18 +58,18 @@ impl<T: Table> CatalogReader<T> {
         &self,
         after: Option<Multihash>,
         through: LogIndex,
-    ) -> Result<AsOf<PinPage<Multihash, Multihash>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<Multihash, Multihash>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| BlockCharges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
+        let after = after.map(|after| BlockQuotaCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockQuotaCharges::decode)?;
         let mut items = Vec::new();
         for (name, charges) in charged.items {
             if charges.announced <= through && row_in(view.as_ref(), keys, &name)?.is_none() {
                 items.push(name);
             }
         }
-        Ok(AsOf { position, value: PinPage { items, next: charged.next } })
+        Ok(ValueAtLogPosition { position, value: PinPage { items, next: charged.next } })
     }
 
     /// The blocks, among the next [`LIST_LIMIT_MAX`] charged ones, that an [upload](crate::OwnerChange::Upload) pays for.
@@ -78,15 +81,15 @@ impl<T: Table> CatalogReader<T> {
         owner: &Owner,
         upload: u64,
         after: Option<Multihash>,
-    ) -> Result<AsOf<PinPage<Multihash, Multihash>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<Multihash, Multihash>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| BlockCharges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
-        let pays = |(name, charges): &(Multihash, BlockCharges)| {
+        let after = after.map(|after| BlockQuotaCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockQuotaCharges::decode)?;
+        let pays = |(name, charges): &(Multihash, BlockQuotaCharges)| {
             charges.uploads.get(owner)?.contains(&upload).then_some(*name)
         };
-        Ok(AsOf {
+        Ok(ValueAtLogPosition {
             position,
             value: PinPage { items: charged.items.iter().filter_map(pays).collect(), next: charged.next },
         })
@@ -98,19 +101,20 @@ impl<T: Table> CatalogReader<T> {
         owner: &Owner,
         upload: u64,
         names: &[Multihash],
-    ) -> Result<AsOf<Vec<(Multihash, u32)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(Multihash, u32)>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let mut value = Vec::new();
         for name in names {
-            let record = view.get(&BlockCharges::key(keys, name)).map_err(|source| RowError::Table { source })?;
-            let charges = record.as_deref().map(BlockCharges::from_record).transpose();
-            let Some(charges) = charges.map_err(|source| RowError::Pin { source })? else { continue };
+            let record =
+                view.get(&BlockQuotaCharges::key(keys, name)).map_err(|source| ReadRowError::Table { source })?;
+            let charges = record.as_deref().map(BlockQuotaCharges::from_record).transpose();
+            let Some(charges) = charges.map_err(|source| ReadRowError::Pin { source })? else { continue };
             if charges.uploads.get(owner).is_some_and(|uploads| uploads.contains(&upload)) {
                 value.extend(charges.payers.get(owner).map(|length| (*name, *length)));
             }
         }
-        Ok(AsOf { position, value })
+        Ok(ValueAtLogPosition { position, value })
     }
 
     /// The commands that discard abandoned uploads: blocks that were neither pinned nor acknowledged when their
@@ -123,14 +127,14 @@ impl<T: Table> CatalogReader<T> {
         &self,
         after: Option<Multihash>,
         through: LogIndex,
-    ) -> Result<Vec<(Owner, OwnerChange)>, RowError> {
-        let AsOf { position, value: imports } = self.imports()?;
+    ) -> Result<Vec<(Owner, OwnerChange)>, ReadRowError> {
+        let ValueAtLogPosition { position, value: imports } = self.imports()?;
         // The import of a later charge may be missing from the list.
         let through = through.min(position.index);
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| BlockCharges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
+        let after = after.map(|after| BlockQuotaCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockQuotaCharges::decode)?;
         let mut blocks = BTreeMap::<_, Vec<Multihash>>::new();
         let mut changes = Vec::new();
         for (name, charges) in charged.items.iter().filter(|(_, found)| found.announced <= through) {
@@ -151,14 +155,17 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn uncharged(&self, owner: &Owner) -> Result<AsOf<UnchargedBytes>, RowError> {
+    pub fn uncharged(&self, owner: &Owner) -> Result<ValueAtLogPosition<BytesOutsideQuota>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &UnchargedBytes::key(keys, owner))?.unwrap_or_default() })
+        Ok(ValueAtLogPosition {
+            position,
+            value: record_in(view.as_ref(), &BytesOutsideQuota::key(keys, owner))?.unwrap_or_default(),
+        })
     }
 
-    /// The [garbage](UnchargedBytes::garbage_bytes) of all owners.
-    pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
+    /// The [garbage](BytesOutsideQuota::garbage_bytes) of all owners.
+    pub fn total_garbage_bytes(&self) -> Result<u64, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let prefix = keys.ledger(UNCHARGED);
@@ -166,7 +173,7 @@ impl<T: Table> CatalogReader<T> {
         let mut total = 0_u64;
         loop {
             let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, record| {
-                let uncharged: UnchargedBytes = decode(record)?;
+                let uncharged: BytesOutsideQuota = decode(record)?;
                 Ok((key.to_vec(), uncharged.garbage_bytes))
             })?;
             total = listed.items.iter().fold(total, |total, (_, bytes)| total.saturating_add(*bytes));
@@ -175,11 +182,15 @@ impl<T: Table> CatalogReader<T> {
         }
     }
 
-    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](UnchargedBytes::garbage_bytes).
+    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](BytesOutsideQuota::garbage_bytes).
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn garbage(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
+    pub fn garbage(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let prefix = garbage_of(keys, owner);
@@ -191,23 +202,27 @@ impl<T: Table> CatalogReader<T> {
         for (name, ()) in listed.items {
             rows.extend(row_in(view.as_ref(), keys, &name)?.map(|row| (name, row)));
         }
-        Ok(AsOf { position, value: RowPage { rows, next: listed.next } })
+        Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next: listed.next } })
     }
 
     /// The unpinned uploads of an owner that nobody else has stored, among the next [`LIST_LIMIT_MAX`] charged blocks.
-    pub fn sole_uploads(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
+    pub fn sole_uploads(
+        &self,
+        owner: &Owner,
+        after: Option<Multihash>,
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| BlockCharges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
+        let after = after.map(|after| BlockQuotaCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockQuotaCharges::decode)?;
         let mut rows = Vec::new();
         for (name, _) in charged.items.into_iter().filter(|(_, charges)| charges.payers.keys().eq([owner])) {
-            let origin: Option<BlockOrigin> = record_in(view.as_ref(), &BlockOrigin::key(keys, &name))?;
+            let origin: Option<SoleUploaderRecord> = record_in(view.as_ref(), &SoleUploaderRecord::key(keys, &name))?;
             if origin.is_some_and(|origin| origin.owner == *owner) {
                 rows.extend(row_in(view.as_ref(), keys, &name)?.map(|row| (name, row)));
             }
         }
-        Ok(AsOf { position, value: RowPage { rows, next: charged.next } })
+        Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next: charged.next } })
     }
 
     /// For blocks that were found before this call, whether a put must go through the log all the same: the block could
@@ -215,21 +230,22 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn need_logged_put(&self, names: &[Multihash]) -> Result<Vec<bool>, RowError> {
+    pub fn need_logged_put(&self, names: &[Multihash]) -> Result<Vec<bool>, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let has =
-            |key: Vec<u8>| view.get(&key).map(|record| record.is_some()).map_err(|source| RowError::Table { source });
+        let has = |key: Vec<u8>| {
+            view.get(&key).map(|record| record.is_some()).map_err(|source| ReadRowError::Table { source })
+        };
         let has_origins = has(keys.ledger(HAS_ORIGINS))?;
         names
             .iter()
-            .map(|name| Ok(has_origins && (has(BlockOrigin::key(keys, name))? || !has(keys.row(name))?)))
+            .map(|name| Ok(has_origins && (has(SoleUploaderRecord::key(keys, name))? || !has(keys.row(name))?)))
             .collect()
     }
 
     /// The minimum size of a pin that has stopped at its owner's quota: the bytes that it holds, plus the block that
     /// didn't fit.
-    pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, RowError> {
+    pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, ReadRowError> {
         let next = pin.stopped_at.as_deref().filter(|name| pin.blocks == 0 || **name != pin.root.multihash);
         let Some(name) = next else { return Ok(pin.bytes) };
         let view = self.view();
@@ -241,7 +257,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn exceeds_quota(&self, pin: &GradualPin) -> Result<bool, RowError> {
+    pub fn exceeds_quota(&self, pin: &GradualPin) -> Result<bool, ReadRowError> {
         let (Some(owner), Some(name)) = (&pin.owner, &pin.stopped_at) else { return Ok(false) };
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -251,8 +267,11 @@ impl<T: Table> CatalogReader<T> {
         }
         let Some(mut free_bytes) = record.free_bytes() else { return Ok(false) };
         if version_in(view.as_ref(), keys)? >= ClusterVersion::Hosting {
-            match RootSizes::budget(record_in(view.as_ref(), &RootSizes::key(keys, owner, &pin.root))?, pin, free_bytes)
-            {
+            match RootPinSizeCounts::budget(
+                record_in(view.as_ref(), &RootPinSizeCounts::key(keys, owner, &pin.root))?,
+                pin,
+                free_bytes,
+            ) {
                 None => return Ok(true),
                 // The pin holds its root, so it stopped because of the bytes that it already had.
                 Some(_) if pin.blocks > 0 && **name == pin.root.multihash => return Ok(false),
@@ -260,9 +279,10 @@ impl<T: Table> CatalogReader<T> {
             }
         }
         let length = row_in(view.as_ref(), keys, name)?.map_or(0, |row| row.length);
-        let charges = view.get(&BlockCharges::key(keys, name)).map_err(|source| RowError::Table { source })?;
-        let charges = charges.as_deref().map(BlockCharges::from_record).transpose();
-        Ok(free_bytes < BlockCharges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
+        let charges = view.get(&BlockQuotaCharges::key(keys, name)).map_err(|source| ReadRowError::Table { source })?;
+        let charges = charges.as_deref().map(BlockQuotaCharges::from_record).transpose();
+        Ok(free_bytes
+            < BlockQuotaCharges::unpaid(charges.map_err(|source| ReadRowError::Pin { source })?, owner, length))
     }
 }
 
@@ -272,10 +292,10 @@ fn page<K: Clone, R>(
     after: Option<Vec<u8>>,
     limit: usize,
     decode: impl Fn(&[u8], &[u8]) -> Result<(K, R), DecodeRecordError>,
-) -> Result<PinPage<(K, R), K>, RowError> {
+) -> Result<PinPage<(K, R), K>, ReadRowError> {
     let limit = limit.clamp(1, LIST_LIMIT_MAX);
     let pairs = scan(view, &after.map_or_else(|| prefix.to_vec(), behind), &after_prefix(prefix.to_vec()), limit)?;
     let item = |(key, record): &Pair| decode(key.get(prefix.len()..).unwrap_or_default(), record);
-    let items = pairs.iter().map(item).collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
+    let items = pairs.iter().map(item).collect::<Result<Vec<_>, _>>().map_err(|source| ReadRowError::Pin { source })?;
     Ok(PinPage { next: items.get(limit - 1).map(|(last, _)| last.clone()), items })
 }

@@ -10,14 +10,14 @@ use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::mfs::MFS_PIN;
-use crate::references::reserved::Reserved;
-use crate::storage::consistent_view::RowError;
+use crate::references::reserved::ReservedReferenceKind;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
     /// The rejection, if the current author may not issue this command. The pin rules ensure separately that a root
     /// never selects another owner's pin.
-    pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<DagOutcome>, RowError> {
+    pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<DagOutcome>, ReadRowError> {
         let Some(owner) = self.gradual.owner() else { return Ok(None) };
         let Some(record) = self.gradual.owner_record(self.dag.view(), owner)? else {
             return Ok(Some(DagOutcome::OwnerAbsent));
@@ -59,7 +59,7 @@ impl PinRules<'_, '_> {
         index: LogIndex,
         owner: &Owner,
         change: OwnerChange,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let after = match (change, self.gradual.owner_record(self.dag.view(), owner)?) {
             (OwnerChange::Charge(uploads), _) => return self.gradual.charge(self.dag, index, owner, &uploads, None),
             (OwnerChange::Upload { .. } | OwnerChange::Discard { .. }, _) if !self.gradual.knows_hosting() => {
@@ -95,7 +95,7 @@ fn updated(
     record.references.retain(|name| !revoke.contains(name));
     record.references.extend(grant);
     let is_allowed = record.references.len() <= GRANTS_MAX
-        && !record.references.iter().any(|name| Reserved::covers(name.as_str()))
+        && !record.references.iter().any(|name| ReservedReferenceKind::covers(name.as_str()))
         && (record.may_share || record.usage.shared_pins == 0);
     is_allowed.then_some(record)
 }

@@ -10,14 +10,14 @@ use crate::storage::keys::KeySpace;
 /// The bytes of an owner that use disk space but no quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct UnchargedBytes {
+pub struct BytesOutsideQuota {
     /// Blocks that only this owner has stored, and that are neither pinned nor charged.
     pub garbage_bytes: u64,
     /// The total size of the owner's incomplete pin requests.
     pub requested_bytes: u64,
 }
 
-impl UnchargedBytes {
+impl BytesOutsideQuota {
     /// The record is stored unless it is the default.
     pub(crate) fn key(keys: KeySpace, owner: &Owner) -> Vec<u8> {
         [&keys.ledger(UNCHARGED), owner.as_str().as_bytes()].concat()
@@ -26,7 +26,7 @@ impl UnchargedBytes {
 
 /// Marks a block that one owner with a quota has stored, and nobody else.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BlockOrigin {
+pub(crate) struct SoleUploaderRecord {
     pub(crate) owner: Owner,
     /// The sessions of the owner's latest puts, newest first. A put in any other session removes the record.
     pub(crate) sessions: Vec<SessionId>,
@@ -34,7 +34,7 @@ pub(crate) struct BlockOrigin {
     pub(crate) garbage: Option<u32>,
 }
 
-impl BlockOrigin {
+impl SoleUploaderRecord {
     pub(crate) fn key(keys: KeySpace, name: &Multihash) -> Vec<u8> {
         [&keys.ledger(ORIGINS), name.as_bytes()].concat()
     }

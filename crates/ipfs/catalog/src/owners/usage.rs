@@ -7,29 +7,33 @@ use blockraft_table::table::View;
 use blockraft_types::{LogIndex, SessionId};
 
 use crate::commands::names::Names;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::dag::node_id::DagNodeId;
 use crate::dag::walk::LinkLookup;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::change::Uploads;
-use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS};
+use crate::owners::charges::{BlockQuotaCharges, CHARGED_BLOCKS};
 use crate::owners::owner::Owner;
-use crate::owners::pin_usage::RootSizes;
+use crate::owners::pin_usage::RootPinSizeCounts;
 use crate::owners::record::{OwnerRecord, OwnerUsage};
-use crate::pins::gradual::GradualRun;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
-impl GradualRun {
-    pub(crate) fn owner_record(&self, view: &dyn View, owner: &Owner) -> Result<Option<OwnerRecord>, RowError> {
+impl GradualPinOverlay {
+    pub(crate) fn owner_record(&self, view: &dyn View, owner: &Owner) -> Result<Option<OwnerRecord>, ReadRowError> {
         self.store.record(view, &OwnerRecord::key(self.store.keys, owner))
     }
 
     /// The record of the owner whose quota limits the next step of a pin.
-    pub(crate) fn limiting_owner(&self, view: &dyn View, pin: &GradualPin) -> Result<Option<OwnerRecord>, RowError> {
+    pub(crate) fn limiting_owner(
+        &self,
+        view: &dyn View,
+        pin: &GradualPin,
+    ) -> Result<Option<OwnerRecord>, ReadRowError> {
         let Some(owner) = pin.owner.as_ref().filter(|_| pin.phase == PinPhase::Filling) else { return Ok(None) };
         Ok(self.owner_record(view, owner)?.filter(|record| record.quota.is_some()))
     }
@@ -37,11 +41,11 @@ impl GradualRun {
     /// By how much the usage of the pin's owner grows if a private step examines `dag_node` now.
     pub(crate) fn price(
         &self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         id: &PinId,
         pin: &GradualPin,
         dag_node: &DagNodeId,
-    ) -> Result<u64, RowError> {
+    ) -> Result<u64, ReadRowError> {
         let view = dag.view();
         let name = &dag_node.multihash;
         let (Some(owner), Some(row), LinkLookup::Known(_)) =
@@ -52,14 +56,19 @@ impl GradualRun {
         if dag.has_holder(name)? {
             return Ok(if self.store.holds_block(view, id, name)? { 0 } else { row.length.into() });
         }
-        Ok(BlockCharges::unpaid(self.charges(view, name)?, owner, row.length))
+        Ok(BlockQuotaCharges::unpaid(self.charges(view, name)?, owner, row.length))
     }
 
     /// The bytes that the next private step may take, with `free_bytes` left in the quota. `None` if the pin must stop.
-    pub(crate) fn budget(&self, view: &dyn View, pin: &GradualPin, free_bytes: u64) -> Result<Option<u64>, RowError> {
+    pub(crate) fn budget(
+        &self,
+        view: &dyn View,
+        pin: &GradualPin,
+        free_bytes: u64,
+    ) -> Result<Option<u64>, ReadRowError> {
         let Some(owner) = pin.owner.as_ref().filter(|_| self.knows_hosting()) else { return Ok(Some(free_bytes)) };
-        Ok(RootSizes::budget(
-            self.store.record(view, &RootSizes::key(self.store.keys, owner, &pin.root))?,
+        Ok(RootPinSizeCounts::budget(
+            self.store.record(view, &RootPinSizeCounts::key(self.store.keys, owner, &pin.root))?,
             pin,
             free_bytes,
         ))
@@ -68,12 +77,12 @@ impl GradualRun {
     /// See [`OwnerChange::Charge`](crate::OwnerChange::Charge) and [`Upload`](crate::OwnerChange::Upload).
     pub(crate) fn charge(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         announced: LogIndex,
         owner: &Owner,
         uploads: &Uploads,
         upload: Option<(u64, SessionId)>,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let Some(record) = self.owner_record(dag.view(), owner)? else { return Ok(DagOutcome::OwnerAbsent) };
         let mut bill = OwnerUsage::default();
         let mut changed = BTreeMap::new();
@@ -81,8 +90,8 @@ impl GradualRun {
             if changed.contains_key(&name) || dag.has_holder(&name)? {
                 continue;
             }
-            let unpaid = BlockCharges { announced, payers: BTreeMap::new(), uploads: BTreeMap::new() };
-            let mut charges = BlockCharges { announced, ..self.charges(dag.view(), &name)?.unwrap_or(unpaid) };
+            let unpaid = BlockQuotaCharges { announced, payers: BTreeMap::new(), uploads: BTreeMap::new() };
+            let mut charges = BlockQuotaCharges { announced, ..self.charges(dag.view(), &name)?.unwrap_or(unpaid) };
             let is_new = charges.payers.is_empty();
             if charges.add(owner, length, upload.map(|(upload, _)| upload)) {
                 bill.add(OwnerUsage::of_upload(length));
@@ -96,7 +105,7 @@ impl GradualRun {
         for (name, (is_new, charges)) in changed {
             // Otherwise a garbage collection before the put would remove the charge together with the old row.
             dag.renew(&name)?;
-            let key = BlockCharges::key(self.store.keys, &name);
+            let key = BlockQuotaCharges::key(self.store.keys, &name);
             let value = charges.encode();
             count += u64::from(is_new);
             if is_new {
@@ -121,16 +130,16 @@ impl GradualRun {
     /// See [`OwnerChange::Discard`](crate::OwnerChange::Discard).
     pub(crate) fn discard(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         owner: &Owner,
         upload: u64,
         names: &Names,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let mut refund = OwnerUsage::default();
         for name in names.as_slice() {
             let Some(mut charges) = self.charges(dag.view(), name)? else { continue };
             refund.add(charges.discard(owner, upload).map(OwnerUsage::of_upload).unwrap_or_default());
-            self.store.records.set(BlockCharges::key(self.store.keys, name), charges.encode());
+            self.store.records.set(BlockQuotaCharges::key(self.store.keys, name), charges.encode());
             if charges.payers.is_empty() {
                 dag.discharged.push(*name);
             }
@@ -142,10 +151,10 @@ impl GradualRun {
     /// See [`Refund`](crate::RequestCommand::Refund).
     pub(crate) fn refund(
         &self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         names: &Names,
         through: LogIndex,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         for name in names.as_slice() {
             let is_old = self.charges(dag.view(), name)?.is_some_and(|charges| charges.announced <= through);
             if is_old && dag.row(name)?.is_none() {
@@ -156,7 +165,7 @@ impl GradualRun {
     }
 
     /// Drops the charges for blocks that the last command pinned or removed, and updates the owners' garbage.
-    pub(crate) fn discharge(&mut self, dag: &mut DagRun<'_>) -> Result<(), RowError> {
+    pub(crate) fn discharge(&mut self, dag: &mut DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
         self.drop_charges(dag)?;
         dag.discharged.iter().chain(&dag.unpinned).try_for_each(|name| self.review_garbage(dag, name))?;
         dag.discharged.clear();
@@ -164,7 +173,7 @@ impl GradualRun {
         Ok(())
     }
 
-    fn drop_charges(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
+    fn drop_charges(&mut self, dag: &DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
         if dag.discharged.is_empty() || self.charged_blocks(dag.view())? == 0 {
             return Ok(());
         }
@@ -173,7 +182,7 @@ impl GradualRun {
         let mut refunds = BTreeMap::<Owner, OwnerUsage>::new();
         for &name in &dag.discharged {
             let Some(charges) = self.charges(dag.view(), &name)? else { continue };
-            self.store.take(RecordKind::Ledger, BlockCharges::key(self.store.keys, &name));
+            self.store.take(RecordKind::Ledger, BlockQuotaCharges::key(self.store.keys, &name));
             self.store.underflows.take(&mut count, 1);
             for (owner, length) in charges.payers {
                 refunds.entry(owner).or_default().add(OwnerUsage::of_upload(length));
@@ -183,13 +192,13 @@ impl GradualRun {
         refunds.into_iter().try_for_each(|(owner, part)| self.take_usage(dag.view(), &owner, part))
     }
 
-    fn charges(&self, view: &dyn View, name: &Multihash) -> Result<Option<BlockCharges>, RowError> {
-        let record = self.store.records.get(view, &BlockCharges::key(self.store.keys, name));
-        let record = record.map_err(|source| RowError::Table { source })?;
-        record.as_deref().map(BlockCharges::from_record).transpose().map_err(|source| RowError::Pin { source })
+    fn charges(&self, view: &dyn View, name: &Multihash) -> Result<Option<BlockQuotaCharges>, ReadRowError> {
+        let record = self.store.records.get(view, &BlockQuotaCharges::key(self.store.keys, name));
+        let record = record.map_err(|source| ReadRowError::Table { source })?;
+        record.as_deref().map(BlockQuotaCharges::from_record).transpose().map_err(|source| ReadRowError::Pin { source })
     }
 
-    fn charged_blocks(&mut self, view: &dyn View) -> Result<u64, RowError> {
+    fn charged_blocks(&mut self, view: &dyn View) -> Result<u64, ReadRowError> {
         let count = match self.charged_blocks {
             Some(count) => count,
             None => self.store.record(view, &self.store.keys.ledger(CHARGED_BLOCKS))?.unwrap_or(0),
@@ -197,27 +206,33 @@ impl GradualRun {
         Ok(*self.charged_blocks.insert(count))
     }
 
-    fn set_charged_blocks(&mut self, view: &dyn View, count: u64) -> Result<(), RowError> {
+    fn set_charged_blocks(&mut self, view: &dyn View, count: u64) -> Result<(), ReadRowError> {
         if self.charged_blocks.replace(count) == Some(count) {
             return Ok(());
         }
         self.store.set_ledger(view, self.store.keys.ledger(CHARGED_BLOCKS), (count > 0).then(|| encode(&count)))
     }
 
-    pub(super) fn add_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), RowError> {
-        self.change_usage(view, owner, Sign::Plus, part)
+    pub(super) fn add_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), ReadRowError> {
+        self.change_usage(view, owner, UsageChangeDirection::Plus, part)
     }
 
-    pub(super) fn take_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), RowError> {
-        self.change_usage(view, owner, Sign::Minus, part)
+    pub(super) fn take_usage(&mut self, view: &dyn View, owner: &Owner, part: OwnerUsage) -> Result<(), ReadRowError> {
+        self.change_usage(view, owner, UsageChangeDirection::Minus, part)
     }
 
-    fn change_usage(&mut self, view: &dyn View, owner: &Owner, sign: Sign, part: OwnerUsage) -> Result<(), RowError> {
+    fn change_usage(
+        &mut self,
+        view: &dyn View,
+        owner: &Owner,
+        sign: UsageChangeDirection,
+        part: OwnerUsage,
+    ) -> Result<(), ReadRowError> {
         // An owner with any usage can't be removed. The recount reports a lost record.
         let Some(mut record) = self.owner_record(view, owner)? else { return Ok(()) };
         match sign {
-            Sign::Plus => record.usage.add(part),
-            Sign::Minus => record.usage.take(part, &mut self.store.underflows),
+            UsageChangeDirection::Plus => record.usage.add(part),
+            UsageChangeDirection::Minus => record.usage.take(part, &mut self.store.underflows),
         }
         self.store.records.set(OwnerRecord::key(self.store.keys, owner), encode(&record));
         Ok(())
@@ -225,7 +240,7 @@ impl GradualRun {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Sign {
+enum UsageChangeDirection {
     Plus,
     Minus,
 }

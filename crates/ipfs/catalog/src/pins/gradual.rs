@@ -12,36 +12,36 @@ use blockraft_types::{LogIndex, Position};
 
 use crate::commands::author::CommandAuthor;
 use crate::commands::cluster_version::ClusterVersion;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::dag::node_id::DagNodeId;
 use crate::dag::walk::LinkLookup;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase, PinSize};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinFrontierPart, PinPhase, PinSize};
 use crate::pins::label::Label;
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::TotalsRecord;
 use crate::references::mfs::MFS_REFERENCE;
 use crate::references::reference::{Reference, ReferenceChange, ReferenceTarget};
-use crate::sharing::share::SharedHold;
-use crate::sharing::step::SharingStep;
+use crate::sharing::share::DagNodeHoldRecord;
+use crate::sharing::step::SharedHoldPinStep;
 use crate::storage::cache::RecordCache;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use blockraft_table::table::{Change, KeyRange};
 
 /// The records of gradual pins on top of a view of the table.
-pub(crate) struct GradualRun {
+pub(crate) struct GradualPinOverlay {
     keys: KeySpace,
-    limits: StepLimits,
+    limits: PinStepLimits,
     pub(crate) store: PinStore,
     /// The shared holds. They are counted in the totals of `store`, but aren't among its records.
-    pub(crate) shares: RecordCache<DagNodeId, SharedHold>,
+    pub(crate) shares: RecordCache<DagNodeId, DagNodeHoldRecord>,
     /// The pins that were opened, filled or released, once per change.
     pub(super) changed: Vec<PinId>,
     /// The author of the current command.
@@ -54,8 +54,8 @@ pub(crate) struct GradualRun {
     pub(crate) has_origins: Option<bool>,
 }
 
-impl GradualRun {
-    pub(crate) fn on(keys: KeySpace, limits: StepLimits) -> Self {
+impl GradualPinOverlay {
+    pub(crate) fn on(keys: KeySpace, limits: PinStepLimits) -> Self {
         let store = PinStore::on(keys);
         let shares = RecordCache::new();
         Self {
@@ -72,11 +72,11 @@ impl GradualRun {
     }
 
     /// Prepares for a command. The table has a record of the totals from then on, whatever the command's outcome.
-    pub(crate) fn begin(&mut self, dag: &DagRun<'_>) -> Result<(), RowError> {
+    pub(crate) fn begin(&mut self, dag: &DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
         if self.store.totals.is_none() {
             let record = TotalsRecord::load(dag.view(), self.keys).map_err(|error| match error {
-                LoadError::Table(source) => RowError::Table { source },
-                LoadError::Record(source) => RowError::Pin { source },
+                LoadError::Table(source) => ReadRowError::Table { source },
+                LoadError::Record(source) => ReadRowError::Pin { source },
             })?;
             self.store.totals = Some(record.unwrap_or_default());
         }
@@ -100,10 +100,10 @@ impl GradualRun {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Hosting)
     }
 
-    pub(crate) fn pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    pub(crate) fn pin(&self, dag: &DagRecordOverlay<'_>, id: &PinId) -> Result<Option<GradualPin>, ReadRowError> {
         let record =
-            self.store.records.get(dag.view(), &self.keys.pin(id)).map_err(|source| RowError::Table { source })?;
-        record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+            self.store.records.get(dag.view(), &self.keys.pin(id)).map_err(|source| ReadRowError::Table { source })?;
+        record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
     }
 
     /// The expiry that the current command asks for.
@@ -121,19 +121,23 @@ impl GradualRun {
     }
 
     /// As [`pin`](Self::pin), but an owner finds only its own pins.
-    pub(crate) fn visible_pin(&self, dag: &DagRun<'_>, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    pub(crate) fn visible_pin(
+        &self,
+        dag: &DagRecordOverlay<'_>,
+        id: &PinId,
+    ) -> Result<Option<GradualPin>, ReadRowError> {
         Ok(self.pin(dag, id)?.filter(|pin| self.owner().is_none() || self.owner() == pin.owner.as_ref()))
     }
 
     /// The pins with this owner, mode and name whose root matches, the pin without a recorded CID version first.
     pub(crate) fn named(
         &self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         owner: Option<&Owner>,
         root: PinRoot,
         mode: PinMode,
         name: &Label,
-    ) -> Result<Vec<(PinId, GradualPin)>, RowError> {
+    ) -> Result<Vec<(PinId, GradualPin)>, ReadRowError> {
         let mut pins = Vec::new();
         for root in root.cid_versions() {
             if let Some(id) = self.store.record(dag.view(), &self.keys.root(owner, root, mode, name))? {
@@ -147,12 +151,12 @@ impl GradualRun {
     /// never included.
     pub(crate) fn search(
         &self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         root: PinRoot,
         mode: PinMode,
         limit: usize,
         passes: impl Fn(&GradualPin) -> bool,
-    ) -> Result<Vec<PinId>, RowError> {
+    ) -> Result<Vec<PinId>, ReadRowError> {
         let prefix = self.keys.root(self.owner(), PinRoot::any(root.vertex), mode, &Label::default());
         self.search_below(dag, prefix, root, limit, passes)
     }
@@ -160,20 +164,20 @@ impl GradualRun {
     /// As [`search`](Self::search), among the keys by root that begin with `first`.
     pub(crate) fn search_below(
         &self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         mut first: Vec<u8>,
         root: PinRoot,
         limit: usize,
         passes: impl Fn(&GradualPin) -> bool,
-    ) -> Result<Vec<PinId>, RowError> {
+    ) -> Result<Vec<PinId>, ReadRowError> {
         let end = after_prefix(first.clone());
         let mut found = Vec::new();
         loop {
             let pairs = self.store.records.scan(dag.view(), KeyRange { first: &first, end: &end }, SEARCH_PAGE);
-            let pairs = pairs.map_err(|source| RowError::Table { source })?;
+            let pairs = pairs.map_err(|source| ReadRowError::Table { source })?;
             let is_last = pairs.len() < SEARCH_PAGE;
             for (key, id) in pairs {
-                let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+                let id = decode(&id).map_err(|source| ReadRowError::Pin { source })?;
                 let pin = self.pin(dag, &id)?.filter(|pin| !pin.is_internal());
                 if pin.is_some_and(|pin| pin.root_with_cid_version().matches(&root) && passes(&pin)) {
                     found.push(id);
@@ -199,17 +203,18 @@ impl GradualRun {
         let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
         let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
         let keys = self.keys;
-        let shares = self.shares.sorted_if_large().finish(move |dag_node| keys.share(dag_node), encode::<SharedHold>);
+        let shares =
+            self.shares.sorted_if_large().finish(move |dag_node| keys.share(dag_node), encode::<DagNodeHoldRecord>);
         self.store.records.finish().chain(shares).chain(totals)
     }
 
     /// Opens a pin unless the pin exists.
     pub(crate) fn open(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         id: PinId,
         mut pin: GradualPin,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let by_root = self.keys.root_of(&pin);
         if let Some(found) = self.store.record(dag.view(), &by_root)? {
             self.note_request(dag, found, id, &pin.notes)?;
@@ -221,9 +226,10 @@ impl GradualRun {
         }
         self.store.add(RecordKind::Roots, by_root, encode(&id));
         let root = pin.root;
-        self.store.want(&id, &mut pin.frontier, FrontierPart::Ahead, &root);
+        self.store.want(&id, &mut pin.frontier, PinFrontierPart::Ahead, &root);
         if pin.holding != HoldMode::Private {
-            SharingStep::new(&mut self.store, &mut self.shares, dag, id, &mut pin, self.limits).refer_to_root()?;
+            SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, id, &mut pin, self.limits)
+                .refer_to_root()?;
         }
         self.write_pin(dag.view(), id, None, Some(&pin))?;
         self.changed.push(id);
@@ -231,7 +237,7 @@ impl GradualRun {
     }
 
     /// Begins to release the blocks of a pin.
-    pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+    pub(crate) fn release(&mut self, dag: &DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {
             return Ok(DagOutcome::PinReleasing);
@@ -253,7 +259,7 @@ impl GradualRun {
         let root = pin.root;
         // Otherwise the root is on the frontier already, or the next step begins with the root's shared hold.
         if pin.holding == HoldMode::Private && self.store.holds(dag.view(), id, &root)? {
-            self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, &root);
+            self.store.want(id, &mut pin.frontier, PinFrontierPart::Ahead, &root);
         }
         self.write_pin(dag.view(), *id, Some(&before), Some(&pin))?;
         Ok(DagOutcome::PinReleasing)
@@ -262,10 +268,10 @@ impl GradualRun {
     /// Changes a reference if it has the expected value.
     pub(crate) fn move_reference(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         position: Position,
         ReferenceChange { name, expected, target }: ReferenceChange,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let key = self.keys.reference(name.as_str());
         let before = self.store.record::<Reference>(dag.view(), &key)?;
         if before.as_ref().map(|before| &before.target) != expected.as_ref() {
@@ -291,7 +297,11 @@ impl GradualRun {
     }
 
     /// The complete pin that keeps `root` for MFS.
-    pub(crate) fn mfs_pin(&self, dag: &DagRun<'_>, root: Option<&ReferenceTarget>) -> Result<Option<PinId>, RowError> {
+    pub(crate) fn mfs_pin(
+        &self,
+        dag: &DagRecordOverlay<'_>,
+        root: Option<&ReferenceTarget>,
+    ) -> Result<Option<PinId>, ReadRowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
         let pins = self.named(dag, None, root, PinMode::Recursive, &Label::mfs_pin())?;
         let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.root_with_cid_version() == root;
@@ -306,11 +316,11 @@ impl GradualRun {
     /// Moves a reference if the pin is complete. The caller knows that the import is open.
     pub(crate) fn publish(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         position: Position,
         pin: Option<PinId>,
         reference: Option<ReferenceChange>,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         if let Some(pin) = pin {
             match self.pin(dag, &pin)? {
                 None => return Ok(DagOutcome::PinAbsent),
@@ -326,7 +336,7 @@ impl GradualRun {
     }
 
     /// Does the next step of a pin.
-    pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+    pub(crate) fn advance(&mut self, dag: &mut DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Complete {
             return Ok(DagOutcome::PinComplete);
@@ -343,10 +353,10 @@ impl GradualRun {
             // The pin was opened before the quota was set, so its steps can't compute their cost against the quota.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
-            SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
+            SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
         }
         let wanted = pin.wanted();
-        let is_done = wanted == 0 && pin.frontier.count(FrontierPart::Visited) == 0;
+        let is_done = wanted == 0 && pin.frontier.count(PinFrontierPart::Visited) == 0;
         let outcome = match pin.phase {
             PinPhase::Releasing if is_done => {
                 self.write_pin(dag.view(), *id, Some(&before), None)?;
@@ -370,22 +380,28 @@ impl GradualRun {
     }
 
     /// Does the next step of the conversion from private to shared holds, if the pin needs one.
-    pub(crate) fn convert(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+    pub(crate) fn convert(&mut self, dag: &mut DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_converting() {
             if pin.holding == HoldMode::Private {
                 pin.holding = HoldMode::Converting;
-                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, &pin.root);
-                SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).refer_to_root()?;
+                self.store.want(id, &mut pin.frontier, PinFrontierPart::Ahead, &pin.root);
+                SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits)
+                    .refer_to_root()?;
             }
-            SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
+            SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
             self.set_pin(dag, id, &pin)?;
         }
         Ok(if pin.needs_converting() { DagOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
     }
 
     /// Replaces the counts of a pin that needs measuring.
-    pub(crate) fn set_size(&mut self, dag: &DagRun<'_>, id: &PinId, size: PinSize) -> Result<DagOutcome, RowError> {
+    pub(crate) fn set_size(
+        &mut self,
+        dag: &DagRecordOverlay<'_>,
+        id: &PinId,
+        size: PinSize,
+    ) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_measuring() {
             pin.vertices = size.vertices;
@@ -400,11 +416,11 @@ impl GradualRun {
     /// Does one step of a pin with private holds. Stops before a block whose cost exceeds the rest of `free_bytes`.
     fn private_step(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         id: &PinId,
         pin: &mut GradualPin,
         mut free_bytes: Option<u64>,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         if let Some(left) = free_bytes {
             free_bytes = self.budget(dag.view(), pin, left)?;
             if free_bytes.is_none() {
@@ -437,19 +453,19 @@ impl GradualRun {
     /// Holds a wanted DAG node if its block and links are present. Returns the number of links.
     fn try_hold(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         id: &PinId,
         pin: &mut GradualPin,
-        part: FrontierPart,
+        part: PinFrontierPart,
         dag_node: &DagNodeId,
-    ) -> Result<usize, RowError> {
+    ) -> Result<usize, ReadRowError> {
         let LinkLookup::Known(links) = dag.link_lookup(dag_node, pin.mode)? else {
             let is_round_over = pin.frontier.is_round_over();
-            if part == FrontierPart::Ahead {
+            if part == PinFrontierPart::Ahead {
                 self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
-                self.store.want(id, &mut pin.frontier, FrontierPart::Lacking, dag_node);
+                self.store.want(id, &mut pin.frontier, PinFrontierPart::Lacking, dag_node);
             }
-            if part == FrontierPart::Lacking || is_round_over {
+            if part == PinFrontierPart::Lacking || is_round_over {
                 pin.frontier.missed += 1;
             }
             return Ok(0);
@@ -466,11 +482,11 @@ impl GradualRun {
         pin.vertices += 1;
         for link in links.as_slice() {
             let is_known = self.store.holds(dag.view(), id, link)?
-                || self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)?
-                || (pin.frontier.count(FrontierPart::Lacking) > 0
-                    && self.store.is_wanted(dag.view(), id, FrontierPart::Lacking, link)?);
+                || self.store.is_wanted(dag.view(), id, PinFrontierPart::Ahead, link)?
+                || (pin.frontier.count(PinFrontierPart::Lacking) > 0
+                    && self.store.is_wanted(dag.view(), id, PinFrontierPart::Lacking, link)?);
             if !is_known {
-                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);
+                self.store.want(id, &mut pin.frontier, PinFrontierPart::Ahead, link);
             }
         }
         Ok(links.as_slice().len())
@@ -480,19 +496,19 @@ impl GradualRun {
     /// Returns the number of links.
     fn give_back(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         id: &PinId,
         pin: &mut GradualPin,
-        part: FrontierPart,
+        part: PinFrontierPart,
         dag_node: &DagNodeId,
-    ) -> Result<usize, RowError> {
+    ) -> Result<usize, ReadRowError> {
         self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
         if !self.store.holds(dag.view(), id, dag_node)? {
             return Ok(0);
         }
         let links = match dag.link_lookup(dag_node, pin.mode)? {
             LinkLookup::Known(links) => links,
-            LinkLookup::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
+            LinkLookup::Lacks(_) => return Err(ReadRowError::Pin { source: DecodeRecordError::Pin }),
         };
         dag.underflows.take(&mut pin.vertices, 1);
         if let Some(length) = self.store.drop_hold(dag, id, dag_node)? {
@@ -501,9 +517,9 @@ impl GradualRun {
         }
         for link in links.as_slice() {
             if self.store.holds(dag.view(), id, link)?
-                && !self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)?
+                && !self.store.is_wanted(dag.view(), id, PinFrontierPart::Ahead, link)?
             {
-                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);
+                self.store.want(id, &mut pin.frontier, PinFrontierPart::Ahead, link);
             }
         }
         Ok(links.as_slice().len())

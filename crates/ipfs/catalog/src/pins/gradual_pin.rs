@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::claims::ReplacementClaims;
+use crate::pins::claims::PinReplacementClaims;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -59,7 +59,7 @@ pub struct GradualPin {
     #[serde(skip)]
     pub(crate) holding: HoldMode,
     #[serde(skip)]
-    pub(crate) claims: ReplacementClaims,
+    pub(crate) claims: PinReplacementClaims,
 }
 
 /// How a pin holds its blocks. The order of the variants is part of the format.
@@ -141,7 +141,7 @@ pub struct PinFrontier {
 
 /// The parts of a frontier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FrontierPart {
+pub(crate) enum PinFrontierPart {
     Ahead,
     Lacking,
     /// Held DAG nodes whose links a pin with shared holds has followed, and that aren't marked as having their whole
@@ -172,7 +172,7 @@ impl GradualPin {
             stopped_at: None,
             terms,
             holding: HoldMode::Private,
-            claims: ReplacementClaims::default(),
+            claims: PinReplacementClaims::default(),
         }
     }
 
@@ -190,7 +190,7 @@ impl GradualPin {
             let shared = (self, self.terms, self.holding, visited, after_visited);
             return encode_as(AUTHOR_VERSION, &((shared, self.claims), author));
         }
-        if self.claims != ReplacementClaims::default() {
+        if self.claims != PinReplacementClaims::default() {
             return encode_as(CLAIMS_VERSION, &((self, self.terms, self.holding, visited, after_visited), self.claims));
         }
         if self.holding != HoldMode::Private {
@@ -206,7 +206,7 @@ impl GradualPin {
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         if let Some(version @ SHARED_VERSION..=AUTHOR_VERSION) = record.first().copied() {
             let ((shared, claims), (owner, created, expires, stopped_at)) = match version {
-                SHARED_VERSION => ((decode_as(version, record)?, ReplacementClaims::default()), Default::default()),
+                SHARED_VERSION => ((decode_as(version, record)?, PinReplacementClaims::default()), Default::default()),
                 CLAIMS_VERSION => (decode_as(version, record)?, Default::default()),
                 _ => decode_as(version, record)?,
             };
@@ -284,17 +284,17 @@ impl PinFrontier {
         self.wanted() == 0 && self.visited == 0
     }
 
-    pub(crate) const fn count(&self, part: FrontierPart) -> u64 {
+    pub(crate) const fn count(&self, part: PinFrontierPart) -> u64 {
         match part {
-            FrontierPart::Ahead => self.ahead,
-            FrontierPart::Lacking => self.lacking,
-            FrontierPart::Visited => self.visited,
+            PinFrontierPart::Ahead => self.ahead,
+            PinFrontierPart::Lacking => self.lacking,
+            PinFrontierPart::Visited => self.visited,
         }
     }
 
     /// Returns the frontier part that the step examines, and begins a new round over the lacking DAG nodes if one is
     /// due.
-    pub(crate) const fn begin_step(&mut self) -> FrontierPart {
+    pub(crate) const fn begin_step(&mut self) -> PinFrontierPart {
         if self.ahead == 0 && self.is_round_over() {
             self.missed = 0;
         }
@@ -302,32 +302,32 @@ impl PinFrontier {
     }
 
     /// The frontier part that the next step examines.
-    pub(crate) const fn next_part(&self) -> FrontierPart {
-        if self.ahead > 0 { FrontierPart::Ahead } else { FrontierPart::Lacking }
+    pub(crate) const fn next_part(&self) -> PinFrontierPart {
+        if self.ahead > 0 { PinFrontierPart::Ahead } else { PinFrontierPart::Lacking }
     }
 
-    pub(crate) const fn after(&self, part: FrontierPart) -> Option<DagNodeId> {
+    pub(crate) const fn after(&self, part: PinFrontierPart) -> Option<DagNodeId> {
         match part {
-            FrontierPart::Ahead => self.after_ahead,
-            FrontierPart::Lacking => self.after_lacking,
-            FrontierPart::Visited => self.after_visited,
+            PinFrontierPart::Ahead => self.after_ahead,
+            PinFrontierPart::Lacking => self.after_lacking,
+            PinFrontierPart::Visited => self.after_visited,
         }
     }
 
     /// Records that a step has examined `dag_node`.
-    pub(crate) const fn pass(&mut self, part: FrontierPart, dag_node: DagNodeId) {
+    pub(crate) const fn pass(&mut self, part: PinFrontierPart, dag_node: DagNodeId) {
         match part {
-            FrontierPart::Ahead => self.after_ahead = Some(dag_node),
-            FrontierPart::Lacking => self.after_lacking = Some(dag_node),
-            FrontierPart::Visited => self.after_visited = Some(dag_node),
+            PinFrontierPart::Ahead => self.after_ahead = Some(dag_node),
+            PinFrontierPart::Lacking => self.after_lacking = Some(dag_node),
+            PinFrontierPart::Visited => self.after_visited = Some(dag_node),
         }
     }
 
-    pub(crate) const fn count_mut(&mut self, part: FrontierPart) -> &mut u64 {
+    pub(crate) const fn count_mut(&mut self, part: PinFrontierPart) -> &mut u64 {
         match part {
-            FrontierPart::Ahead => &mut self.ahead,
-            FrontierPart::Lacking => &mut self.lacking,
-            FrontierPart::Visited => &mut self.visited,
+            PinFrontierPart::Ahead => &mut self.ahead,
+            PinFrontierPart::Lacking => &mut self.lacking,
+            PinFrontierPart::Visited => &mut self.visited,
         }
     }
 
@@ -341,7 +341,7 @@ impl PinFrontier {
 const ATTRIBUTES_VERSION: u8 = 2;
 /// The record version for a pin with shared holds.
 const SHARED_VERSION: u8 = 3;
-/// The record version for a pin with [`ReplacementClaims`].
+/// The record version for a pin with [`PinReplacementClaims`].
 const CLAIMS_VERSION: u8 = 4;
 /// The record version for a pin with an owner, a time or an expiry.
 const AUTHOR_VERSION: u8 = 5;

@@ -31,14 +31,14 @@ impl PinLimits {
 ///
 /// All replicas must have the same limits from the first entry on, since the result of commands depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StepLimits {
+pub struct PinStepLimits {
     /// The maximum number of DAG nodes that a step examines.
     pub dag_nodes_max: usize,
     /// A step examines no further DAG node after this number of links.
     pub links_max: usize,
 }
 
-impl StepLimits {
+impl PinStepLimits {
     /// The limits that all releases use: 1,024 DAG nodes, and 10,000 links before the last DAG node.
     pub const FORMAT: Self = Self { dag_nodes_max: 1_024, links_max: 10_000 };
 }

@@ -6,18 +6,18 @@ use blockraft_types::LogIndex;
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{MissingDagNode, MissingPart};
+use crate::dag::walk::{MissingDagNode, MissingDagNodePart};
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{FrontierPart, GradualPin, PinPhase};
+use crate::pins::gradual_pin::{GradualPin, PinFrontierPart, PinPhase};
 use crate::pins::label::Label;
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::totals::version_in;
-use crate::reader::{AsOf, CatalogReader};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
 use crate::sharing::ancestry::CoveringPinQuery;
-use crate::sharing::view::SharesView;
-use crate::storage::consistent_view::{RowError, block_refs_in, pin_in, record_in, rows_of, scan, scan_block_refs};
+use crate::sharing::view::SharedHoldsView;
+use crate::storage::consistent_view::{ReadRowError, block_refs_in, pin_in, record_in, rows_of, scan, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -68,29 +68,34 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn cluster_version(&self) -> Result<AsOf<ClusterVersion>, RowError> {
+    pub fn cluster_version(&self) -> Result<ValueAtLogPosition<ClusterVersion>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: version_in(view.as_ref(), keys)? })
+        Ok(ValueAtLogPosition { position, value: version_in(view.as_ref(), keys)? })
     }
 
     /// The record of a gradual pin; `None` after the last step of its release.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn gradual_pin(&self, id: &PinId) -> Result<AsOf<Option<GradualPin>>, RowError> {
+    pub fn gradual_pin(&self, id: &PinId) -> Result<ValueAtLogPosition<Option<GradualPin>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: pin_in(view.as_ref(), keys, id)? })
+        Ok(ValueAtLogPosition { position, value: pin_in(view.as_ref(), keys, id)? })
     }
 
     /// An ownerless gradual pin with this root (in any CID version), mode and name, unless it is being released.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn find_pin(&self, root: &DagNodeId, mode: PinMode, name: &Label) -> Result<AsOf<Option<PinId>>, RowError> {
-        let AsOf { position, value } = self.find_pins(root, mode, name)?;
-        Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
+    pub fn find_pin(
+        &self,
+        root: &DagNodeId,
+        mode: PinMode,
+        name: &Label,
+    ) -> Result<ValueAtLogPosition<Option<PinId>>, ReadRowError> {
+        let ValueAtLogPosition { position, value } = self.find_pins(root, mode, name)?;
+        Ok(ValueAtLogPosition { position, value: value.first().map(|(id, _)| *id) })
     }
 
     /// The ownerless gradual pins with this root, mode and name: at most one per CID version, and one without a
@@ -103,7 +108,7 @@ impl<T: Table> CatalogReader<T> {
         root: &DagNodeId,
         mode: PinMode,
         name: &Label,
-    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(PinId, GradualPin)>>, ReadRowError> {
         self.find_pins_of(None, root, mode, name)
     }
 
@@ -117,7 +122,7 @@ impl<T: Table> CatalogReader<T> {
         root: &DagNodeId,
         mode: PinMode,
         name: &Label,
-    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(PinId, GradualPin)>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let mut pins = Vec::new();
@@ -126,7 +131,7 @@ impl<T: Table> CatalogReader<T> {
                 pins.extend(pin_in(view.as_ref(), keys, &id)?.map(|pin| (id, pin)));
             }
         }
-        Ok(AsOf { position, value: pins })
+        Ok(ValueAtLogPosition { position, value: pins })
     }
 
     /// Lists all pins: gradual pins in the order of their ids, then immediate pins in the order of their roots.
@@ -139,11 +144,11 @@ impl<T: Table> CatalogReader<T> {
         &self,
         after: Option<PinCursor>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<ListedPin, PinCursor>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<ListedPin, PinCursor>>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: pins_in(view.as_ref(), keys, after, limit)? })
+        Ok(ValueAtLogPosition { position, value: pins_in(view.as_ref(), keys, after, limit)? })
     }
 
     /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
@@ -158,7 +163,7 @@ impl<T: Table> CatalogReader<T> {
         root: &Multihash,
         after: Option<&GradualPin>,
         limit: usize,
-    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(PinId, GradualPin)>>, ReadRowError> {
         self.pins_below(|keys| keys.roots_of(root), after, limit)
     }
 
@@ -172,7 +177,7 @@ impl<T: Table> CatalogReader<T> {
         root: &DagNodeId,
         after: Option<&GradualPin>,
         limit: usize,
-    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(PinId, GradualPin)>>, ReadRowError> {
         self.pins_below(|keys| keys.roots_by(root, owner), after, limit)
     }
 
@@ -181,7 +186,7 @@ impl<T: Table> CatalogReader<T> {
         prefix: impl FnOnce(KeySpace) -> Vec<u8>,
         after: Option<&GradualPin>,
         limit: usize,
-    ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<(PinId, GradualPin)>>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -189,11 +194,11 @@ impl<T: Table> CatalogReader<T> {
         let first = after.map_or_else(|| all.clone(), |after| behind(keys.root_of(after)));
         let pairs = scan(view.as_ref(), &first.max(all.clone()), &after_prefix(all), limit)?;
         let pin = |(_, id): Pair| {
-            let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+            let id = decode(&id).map_err(|source| ReadRowError::Pin { source })?;
             let pin = pin_in(view.as_ref(), keys, &id)?;
-            Ok((id, pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?))
+            Ok((id, pin.ok_or(ReadRowError::Pin { source: DecodeRecordError::Pin })?))
         };
-        Ok(AsOf { position, value: pairs.into_iter().map(pin).collect::<Result<_, _>>()? })
+        Ok(ValueAtLogPosition { position, value: pairs.into_iter().map(pin).collect::<Result<_, _>>()? })
     }
 
     /// Lists the gradual pins that hold a block, and the codecs under which they met the block.
@@ -210,11 +215,11 @@ impl<T: Table> CatalogReader<T> {
         multihash: &Multihash,
         after: Option<PinHold>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<PinHold, PinHold>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<PinHold, PinHold>>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
+        Ok(ValueAtLogPosition { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
     }
 
     /// Lists the missing parts that keep a gradual pin from completing, in the order of the DAG nodes.
@@ -229,22 +234,23 @@ impl<T: Table> CatalogReader<T> {
         id: &PinId,
         after: Option<DagNodeId>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<MissingDagNode, DagNodeId>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<MissingDagNode, DagNodeId>>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let Some(GradualPin { mode, .. }) = pin_in(view.as_ref(), keys, id)? else {
-            return Ok(AsOf { position, value: PinPage { items: Vec::new(), next: None } });
+            return Ok(ValueAtLogPosition { position, value: PinPage { items: Vec::new(), next: None } });
         };
-        let all = keys.frontier_of(id, FrontierPart::Lacking);
-        let first = after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
+        let all = keys.frontier_of(id, PinFrontierPart::Lacking);
+        let first =
+            after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, PinFrontierPart::Lacking, &after)));
         let pairs = scan(view.as_ref(), &first, &after_prefix(all), limit)?;
-        let dag_node = |(key, _): &Pair| keys.frontier_dag_node(id, FrontierPart::Lacking, key);
+        let dag_node = |(key, _): &Pair| keys.frontier_dag_node(id, PinFrontierPart::Lacking, key);
         let dag_nodes = pairs.iter().map(dag_node).collect::<Result<Vec<_>, _>>();
-        let dag_nodes = dag_nodes.map_err(|source| RowError::Pin { source })?;
+        let dag_nodes = dag_nodes.map_err(|source| ReadRowError::Pin { source })?;
         let items = missing_of(view.as_ref(), keys, mode, &dag_nodes)?;
         let next = dag_nodes.last().copied().filter(|_| pairs.len() == limit);
-        Ok(AsOf { position, value: PinPage { items, next } })
+        Ok(ValueAtLogPosition { position, value: PinPage { items, next } })
     }
 
     /// The missing parts of the lacking DAG nodes that the next step of a gradual pin examines. Empty while the next
@@ -252,28 +258,28 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn lacking_next(&self, id: &PinId) -> Result<AsOf<Vec<MissingDagNode>>, RowError> {
+    pub fn lacking_next(&self, id: &PinId) -> Result<ValueAtLogPosition<Vec<MissingDagNode>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let pin = pin_in(view.as_ref(), keys, id)?;
         let is_next =
-            |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == FrontierPart::Lacking;
+            |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == PinFrontierPart::Lacking;
         let Some(GradualPin { mode, frontier, .. }) = pin.filter(is_next) else {
-            return Ok(AsOf { position, value: Vec::new() });
+            return Ok(ValueAtLogPosition { position, value: Vec::new() });
         };
-        let first = keys.frontier_of(id, FrontierPart::Lacking);
+        let first = keys.frontier_of(id, PinFrontierPart::Lacking);
         let end = after_prefix(first.clone());
-        let after = frontier.after(FrontierPart::Lacking);
+        let after = frontier.after(PinFrontierPart::Lacking);
         let next =
-            after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
-        let limit = StepLimits::FORMAT.dag_nodes_max;
+            after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, PinFrontierPart::Lacking, &after)));
+        let limit = PinStepLimits::FORMAT.dag_nodes_max;
         let mut pairs = scan(view.as_ref(), &next, &end, limit)?;
         if pairs.len() < limit && first < next {
             pairs.extend(scan(view.as_ref(), &first, &next, limit - pairs.len())?);
         }
-        let dag_nodes = pairs.iter().map(|(key, _)| keys.frontier_dag_node(id, FrontierPart::Lacking, key));
-        let dag_nodes = dag_nodes.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
-        Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &dag_nodes)? })
+        let dag_nodes = pairs.iter().map(|(key, _)| keys.frontier_dag_node(id, PinFrontierPart::Lacking, key));
+        let dag_nodes = dag_nodes.collect::<Result<Vec<_>, _>>().map_err(|source| ReadRowError::Pin { source })?;
+        Ok(ValueAtLogPosition { position, value: missing_of(view.as_ref(), keys, mode, &dag_nodes)? })
     }
 }
 
@@ -283,7 +289,7 @@ pub(crate) fn pins_in(
     keys: KeySpace,
     after: Option<PinCursor>,
     limit: usize,
-) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
+) -> Result<PinPage<ListedPin, PinCursor>, ReadRowError> {
     let after = match after {
         None => None,
         Some(PinCursor::Gradual(id)) => Some(id),
@@ -294,7 +300,7 @@ pub(crate) fn pins_in(
     let is_last = pairs.len() < limit;
     let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
     let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
-    let pins = pins.map_err(|source| RowError::Pin { source })?;
+    let pins = pins.map_err(|source| ReadRowError::Pin { source })?;
     let last = pins.last().map(|(id, _)| PinCursor::Gradual(*id)).filter(|_| !is_last);
     let next = Some(last.unwrap_or(PinCursor::Immediate(None)));
     let items = pins.into_iter().map(|(id, pin)| ListedPin::Gradual { id, pin: Box::new(pin) }).collect();
@@ -309,13 +315,13 @@ pub(crate) fn holders_in(
     multihash: &Multihash,
     after: Option<PinHold>,
     limit: usize,
-) -> Result<(PinPage<PinHold, PinHold>, usize), RowError> {
+) -> Result<(PinPage<PinHold, PinHold>, usize), ReadRowError> {
     let all = keys.holds_of(multihash);
     let hold = |(id, codec)| behind(keys.hold(&DagNodeId { multihash: *multihash, codec }, &id));
     let pairs = scan(view, &after.map_or_else(|| all.clone(), hold), &after_prefix(all), limit)?;
     let private = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
-    let mut items = private.map_err(|source| RowError::Pin { source })?;
-    let shares = SharesView::new(view, keys);
+    let mut items = private.map_err(|source| ReadRowError::Pin { source })?;
+    let shares = SharedHoldsView::new(view, keys);
     let held = shares.held(*multihash, &shares.block_refs(multihash)?)?;
     let counted = items.chunk_by(|one, other| one.0 == other.0).count() + held.len();
     let first = after.map_or(PinId { opened: LogIndex(0), number: 0 }, |(id, _)| id);
@@ -337,19 +343,19 @@ fn missing_of(
     keys: KeySpace,
     mode: PinMode,
     dag_nodes: &[DagNodeId],
-) -> Result<Vec<MissingDagNode>, RowError> {
+) -> Result<Vec<MissingDagNode>, ReadRowError> {
     let names: Vec<Multihash> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
     let mut missing = Vec::new();
     for (&dag_node, row) in dag_nodes.iter().zip(rows_of(view, keys, &names)?) {
         let missing_part = if row.is_none() {
-            Some(MissingPart::Block)
+            Some(MissingDagNodePart::Block)
         } else if mode == PinMode::Direct || dag_node.is_raw() {
             None
         } else {
             let block_refs = block_refs_in(view, keys, &dag_node.multihash)?;
             block_refs
                 .is_none_or(|block_refs| !block_refs.linked.contains(&dag_node.codec))
-                .then_some(MissingPart::Links)
+                .then_some(MissingDagNodePart::Links)
         };
         missing.extend(missing_part.map(|missing_part| MissingDagNode { dag_node, lack: missing_part }));
     }
@@ -362,7 +368,7 @@ fn immediate_in(
     keys: KeySpace,
     after: Option<Multihash>,
     limit: usize,
-) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
+) -> Result<PinPage<ListedPin, PinCursor>, ReadRowError> {
     let refs_records = scan_block_refs(view, keys, after, None, limit)?;
     let next = refs_records.last().map(|(multihash, _)| PinCursor::Immediate(Some(*multihash)));
     let next = next.filter(|_| refs_records.len() == limit);

@@ -1,7 +1,7 @@
 //! The root of a pin, with the version of its CID.
 
 use blockraft_blocks::cid::CidVersion;
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_blocks::{Cid, Codec};
 use serde::{Deserialize, Serialize};
 
@@ -24,20 +24,20 @@ impl PinRoot {
         Some(Self { vertex: dag_node, version: version_0(dag_node).map(|_| cid.version()) })
     }
 
-    /// Like [`of`](Self::of). The root for an identity CID is its [`IdentityPlaceholder`].
+    /// Like [`of`](Self::of). The root for an identity CID is its [`IdentityCidPlaceholder`].
     #[must_use]
     pub fn for_cid(cid: &Cid) -> Self {
         let placeholder = || {
-            IdentityPlaceholder::of(cid)
-                .map(|IdentityPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec })
+            IdentityCidPlaceholder::of(cid)
+                .map(|IdentityCidPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec })
         };
         Self::of(cid).or_else(|| placeholder().map(Self::any)).expect("a CID names a block or is an identity CID")
     }
 
-    /// Whether the root is the [`IdentityPlaceholder`] of an identity CID.
+    /// Whether the root is the [`IdentityCidPlaceholder`] of an identity CID.
     #[must_use]
     pub const fn is_placeholder(&self) -> bool {
-        IdentityPlaceholder::marks(self.vertex.codec)
+        IdentityCidPlaceholder::marks(self.vertex.codec)
     }
 
     /// A root that matches any CID version.
@@ -57,7 +57,7 @@ impl PinRoot {
     #[must_use]
     pub fn cid(&self) -> Cid {
         let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
-        short.unwrap_or_else(|| Cid::v1(IdentityPlaceholder::unmarked(self.vertex.codec), self.vertex.multihash))
+        short.unwrap_or_else(|| Cid::v1(IdentityCidPlaceholder::unmarked(self.vertex.codec), self.vertex.multihash))
     }
 
     /// Whether the two roots can stand for the same CID.

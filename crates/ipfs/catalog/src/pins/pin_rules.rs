@@ -2,24 +2,24 @@
 
 use blockraft_types::Position;
 
-use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection};
-use crate::dag::dag_run::DagRun;
+use crate::commands::request_command::{NewPin, PinSelection, UnpinModeFilter, UnpinNameFilter};
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::dag::links::DagLinks;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
-use crate::pins::gradual::GradualRun;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 /// Applies the pin rules to both gradual and immediate pins.
 pub(crate) struct PinRules<'run, 'view> {
-    pub(crate) dag: &'run mut DagRun<'view>,
-    pub(crate) gradual: &'run mut GradualRun,
+    pub(crate) dag: &'run mut DagRecordOverlay<'view>,
+    pub(crate) gradual: &'run mut GradualPinOverlay,
 }
 
 impl PinRules<'_, '_> {
@@ -30,7 +30,7 @@ impl PinRules<'_, '_> {
         new_id: PinId,
         request: &NewPin,
         holding: HoldMode,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let NewPin { root, mode, name, notes, is_exclusive, waits, .. } = request.clone();
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
             return Ok(DagOutcome::PinnedRecursively);
@@ -70,7 +70,7 @@ impl PinRules<'_, '_> {
         position: Position,
         new_id: PinId,
         request: &NewPin,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         if matches!(self.dag.link(request.root.vertex, DagLinks::default())?, Outcome::Absent | Outcome::TooManyCodecs)
         {
             return Ok(DagOutcome::PinAbsent);
@@ -89,7 +89,7 @@ impl PinRules<'_, '_> {
     }
 
     /// The existing pin that serves a request.
-    pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, RowError> {
+    pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, ReadRowError> {
         // A pin without a recorded CID version is removed by an unpin under either version, so it can't replace the
         // requested pin.
         let serves = |pin: &GradualPin| {
@@ -100,7 +100,7 @@ impl PinRules<'_, '_> {
     }
 
     /// Does the next step of a pin. A complete pin replaces the direct pin, if a request has asked for that.
-    pub(crate) fn advance(&mut self, id: &PinId) -> Result<DagOutcome, RowError> {
+    pub(crate) fn advance(&mut self, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let outcome = self.gradual.advance(self.dag, id)?;
         if outcome == DagOutcome::PinComplete
             && let Some(mut pin) = self.gradual.pin(self.dag, id)?
@@ -122,7 +122,7 @@ impl PinRules<'_, '_> {
     }
 
     /// Releases the pin of a failed request, unless another request may rely on the pin.
-    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<DagOutcome, RowError> {
+    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         match pin.phase {
             PinPhase::Complete => Ok(DagOutcome::PinComplete),
@@ -136,7 +136,7 @@ impl PinRules<'_, '_> {
         }
     }
 
-    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<DagOutcome, RowError> {
+    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<DagOutcome, ReadRowError> {
         // A node may have proposed the end of a replacement before the catalog began to record claims.
         if self.gradual.pin(self.dag, old)?.is_some_and(|pin| !pin.claims.allow(*new))
             && self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.notes.replaced_pin().is_some())
@@ -155,7 +155,7 @@ impl PinRules<'_, '_> {
         &mut self,
         selection: &PinSelection,
         owner_filter: OwnerFilter,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let PinSelection { root, modes, names, successor } = selection;
         let until = self.gradual.asked_expiry();
         if let Some(successor) = successor
@@ -165,7 +165,7 @@ impl PinRules<'_, '_> {
         }
         let takes_owned = owner_filter == OwnerFilter::Visible
             && self.gradual.owner().is_none()
-            && *names == PinNames::All
+            && *names == UnpinNameFilter::All
             && successor.is_none();
         let mut pins = Vec::new();
         for mode in [PinMode::Direct, PinMode::Recursive] {
@@ -182,7 +182,7 @@ impl PinRules<'_, '_> {
                 && let Some(record) = self.gradual.pin(self.dag, &id)?
                 && self.gradual.store.is_version(self.dag.view(), &id, &record)?
             {
-                is_kept = *modes != PinModes::Only(PinMode::Direct);
+                is_kept = *modes != UnpinModeFilter::Only(PinMode::Direct);
             } else {
                 pins.push((mode, pin));
             }
@@ -199,13 +199,13 @@ impl PinRules<'_, '_> {
     }
 
     /// Whether the current owner has a complete recursive pin of a root, which lasts as long as the command asks for.
-    pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, RowError> {
+    pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, ReadRowError> {
         self.keeps_dag(root, self.gradual.asked_expiry(), |_, _| false)
     }
 
     /// Whether the new target of a reference is pinned recursively. Any expiry is enough if the reference retains its
     /// targets itself.
-    pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, RowError> {
+    pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, ReadRowError> {
         let is_kept = self.gradual.store.retention(self.dag.view(), reference.as_str())?.is_some();
         self.keeps_dag(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
     }
@@ -216,7 +216,7 @@ impl PinRules<'_, '_> {
         root: PinRoot,
         until: Option<u64>,
         goes: impl Fn(PinRoot, &Label) -> bool,
-    ) -> Result<bool, RowError> {
+    ) -> Result<bool, ReadRowError> {
         if self.has_immediate(root, PinMode::Recursive)? && !goes(PinRoot::any(root.vertex), &Label::default()) {
             return Ok(true);
         }
@@ -226,15 +226,20 @@ impl PinRules<'_, '_> {
         Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
     }
 
-    fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<SelectedPin>, RowError> {
+    fn selected(
+        &self,
+        root: PinRoot,
+        mode: PinMode,
+        names: &UnpinNameFilter,
+    ) -> Result<Vec<SelectedPin>, ReadRowError> {
         let gradual = match names {
-            PinNames::Only(name) => self
+            UnpinNameFilter::Only(name) => self
                 .gradual
                 .named(self.dag, self.gradual.owner(), root, mode, name)?
                 .iter()
                 .map(|(id, _)| *id)
                 .collect(),
-            PinNames::All | PinNames::Named => {
+            UnpinNameFilter::All | UnpinNameFilter::Named => {
                 self.gradual.search(self.dag, root, mode, usize::MAX, |pin| names.contains(&pin.name))?
             }
         };
@@ -247,11 +252,11 @@ impl PinRules<'_, '_> {
     }
 
     /// Immediate pins have no owner.
-    fn has_immediate(&self, root: PinRoot, mode: PinMode) -> Result<bool, RowError> {
+    fn has_immediate(&self, root: PinRoot, mode: PinMode) -> Result<bool, ReadRowError> {
         Ok(self.gradual.owner().is_none() && self.dag.has_pin(root.vertex, mode)?)
     }
 
-    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: SelectedPin) -> Result<(), RowError> {
+    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: SelectedPin) -> Result<(), ReadRowError> {
         let SelectedPin::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
         self.gradual.release(self.dag, &id)?;
         if mode == PinMode::Direct {

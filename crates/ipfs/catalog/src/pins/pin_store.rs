@@ -5,12 +5,12 @@ use blockraft_table::table::{KeyRange, View};
 use serde::de::DeserializeOwned;
 
 use crate::audit::underflows::UnderflowCount;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::dag::node_id::DagNodeId;
-use crate::pins::gradual_pin::{FrontierPart, PinFrontier};
+use crate::pins::gradual_pin::{PinFrontier, PinFrontierPart};
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::TotalsRecord;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
@@ -29,13 +29,13 @@ impl PinStore {
         Self { keys, records: RecordOverlay::default(), totals: None, underflows: UnderflowCount::default() }
     }
 
-    pub(crate) fn has(&self, view: &dyn View, key: &[u8]) -> Result<bool, RowError> {
-        Ok(self.records.get(view, key).map_err(|source| RowError::Table { source })?.is_some())
+    pub(crate) fn has(&self, view: &dyn View, key: &[u8]) -> Result<bool, ReadRowError> {
+        Ok(self.records.get(view, key).map_err(|source| ReadRowError::Table { source })?.is_some())
     }
 
-    pub(crate) fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
-        let record = self.records.get(view, key).map_err(|source| RowError::Table { source })?;
-        record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+    pub(crate) fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, ReadRowError> {
+        let record = self.records.get(view, key).map_err(|source| ReadRowError::Table { source })?;
+        record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
     }
 
     /// Adds a record that doesn't exist yet.
@@ -78,14 +78,14 @@ impl PinStore {
         view: &dyn View,
         key: Vec<u8>,
         record: Option<Vec<u8>>,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         let exists = self.has(view, &key)?;
         self.write(RecordKind::Ledger, key, exists, record);
         Ok(())
     }
 
     /// Adds a DAG node to the frontier. It must not be there yet.
-    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, dag_node: &DagNodeId) {
+    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: PinFrontierPart, dag_node: &DagNodeId) {
         *frontier.count_mut(part) += 1;
         self.add(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node), encode(&()));
     }
@@ -95,7 +95,7 @@ impl PinStore {
         &mut self,
         id: &PinId,
         frontier: &mut PinFrontier,
-        part: FrontierPart,
+        part: PinFrontierPart,
         dag_node: &DagNodeId,
     ) {
         self.underflows.take(frontier.count_mut(part), 1);
@@ -106,9 +106,9 @@ impl PinStore {
         &self,
         view: &dyn View,
         id: &PinId,
-        part: FrontierPart,
+        part: PinFrontierPart,
         dag_node: &DagNodeId,
-    ) -> Result<bool, RowError> {
+    ) -> Result<bool, ReadRowError> {
         self.has(view, &self.keys.frontier(id, part, dag_node))
     }
 
@@ -119,13 +119,13 @@ impl PinStore {
         view: &dyn View,
         id: &PinId,
         frontier: &PinFrontier,
-        part: FrontierPart,
+        part: PinFrontierPart,
         limit: usize,
-    ) -> Result<Vec<DagNodeId>, RowError> {
+    ) -> Result<Vec<DagNodeId>, ReadRowError> {
         let count = usize::try_from(frontier.count(part)).unwrap_or(usize::MAX);
         let limit = limit.min(count);
         let scan = |first, end, limit| {
-            self.records.scan(view, KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
+            self.records.scan(view, KeyRange { first, end }, limit).map_err(|source| ReadRowError::Table { source })
         };
         let first = self.keys.frontier_of(id, part);
         let end = after_prefix(first.clone());
@@ -142,29 +142,29 @@ impl PinStore {
             pairs.extend(scan(&first, &next, limit - pairs.len())?);
         }
         let dag_node = |(key, _): &(Vec<u8>, _)| self.keys.frontier_dag_node(id, part, key);
-        pairs.iter().map(dag_node).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+        pairs.iter().map(dag_node).collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 
     /// Whether the pin has a private hold on a DAG node.
-    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, dag_node: &DagNodeId) -> Result<bool, RowError> {
+    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         self.has(view, &self.keys.hold(dag_node, id))
     }
 
     /// Whether the pin has a private hold on a block under any codec.
-    pub(crate) fn holds_block(&self, view: &dyn View, id: &PinId, multihash: &Multihash) -> Result<bool, RowError> {
+    pub(crate) fn holds_block(&self, view: &dyn View, id: &PinId, multihash: &Multihash) -> Result<bool, ReadRowError> {
         let first = self.keys.holds_by(multihash, id);
         let range = KeyRange { first: &first, end: &after_prefix(first.clone()) };
-        let found = self.records.scan(view, range, 1).map_err(|source| RowError::Table { source })?;
+        let found = self.records.scan(view, range, 1).map_err(|source| ReadRowError::Table { source })?;
         Ok(!found.is_empty())
     }
 
     /// Removes an existing private hold. Returns the length of the block if the hold was the pin's last on that block.
     pub(crate) fn drop_hold(
         &mut self,
-        dag: &mut DagRun<'_>,
+        dag: &mut DagRecordOverlay<'_>,
         id: &PinId,
         dag_node: &DagNodeId,
-    ) -> Result<Option<u64>, RowError> {
+    ) -> Result<Option<u64>, ReadRowError> {
         self.take(RecordKind::Holds, self.keys.hold(dag_node, id));
         // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only DAG nodes with
         // known links.

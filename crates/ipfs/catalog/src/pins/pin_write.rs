@@ -2,16 +2,21 @@
 
 use blockraft_table::table::View;
 
-use crate::dag::dag_run::DagRun;
-use crate::pins::gradual::GradualRun;
+use crate::dag::dag_run::DagRecordOverlay;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::RecordKind;
 
-impl GradualRun {
+impl GradualPinOverlay {
     /// Replaces the record of an existing pin.
-    pub(crate) fn set_pin(&mut self, dag: &DagRun<'_>, id: &PinId, pin: &GradualPin) -> Result<(), RowError> {
+    pub(crate) fn set_pin(
+        &mut self,
+        dag: &DagRecordOverlay<'_>,
+        id: &PinId,
+        pin: &GradualPin,
+    ) -> Result<(), ReadRowError> {
         let before = self.pin(dag, id)?;
         self.write_pin(dag.view(), *id, before.as_ref(), Some(pin))
     }
@@ -23,7 +28,7 @@ impl GradualRun {
         id: PinId,
         before: Option<&GradualPin>,
         after: Option<&GradualPin>,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         self.store.write(RecordKind::Pins, self.store.keys.pin(&id), before.is_some(), after.map(GradualPin::encode));
         if !self.knows_upkeep() {
             return Ok(());

@@ -9,8 +9,8 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_reader::{ListedPin, PinPage};
-use crate::reader::{AsOf, CatalogReader};
-use crate::storage::consistent_view::{RowError, pin_in, scan, scan_block_refs};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
+use crate::storage::consistent_view::{ReadRowError, pin_in, scan, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -18,7 +18,7 @@ use blockraft_table::table::{Table, View};
 
 /// Part of a listing of pins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RootPage {
+pub struct PinRootPage {
     /// The roots of pins, in the order of their multihashes.
     pub pins: Vec<(DagNodeId, PinMode)>,
     /// The `after` for the next page; `None` at the end of the listing.
@@ -34,8 +34,12 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn pinned_roots(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RootPage>, RowError> {
-        let AsOf { position, value: PinPage { items, next } } = self.pins_by_root(after, limit)?;
+    pub fn pinned_roots(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<ValueAtLogPosition<PinRootPage>, ReadRowError> {
+        let ValueAtLogPosition { position, value: PinPage { items, next } } = self.pins_by_root(after, limit)?;
         let nameless = |listed| match listed {
             ListedPin::Immediate { root, mode } => Some((root, mode)),
             ListedPin::Gradual { pin, .. } => {
@@ -43,7 +47,7 @@ impl<T: Table> CatalogReader<T> {
             }
         };
         let pins: BTreeSet<(DagNodeId, PinMode)> = items.into_iter().filter_map(nameless).collect();
-        Ok(AsOf { position, value: RootPage { pins: pins.into_iter().collect(), next } })
+        Ok(ValueAtLogPosition { position, value: PinRootPage { pins: pins.into_iter().collect(), next } })
     }
 
     /// Lists all pins of the roots on a page of [`pinned_roots`](Self::pinned_roots), without pins that are being
@@ -55,7 +59,7 @@ impl<T: Table> CatalogReader<T> {
         &self,
         after: Option<Multihash>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<ListedPin, Multihash>>, RowError> {
+    ) -> Result<ValueAtLogPosition<PinPage<ListedPin, Multihash>>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -68,7 +72,7 @@ impl<T: Table> CatalogReader<T> {
         });
         let immediate = immediate.filter(|(root, _)| next.is_none_or(|next| root.multihash <= next));
         let items = immediate.map(|(root, mode)| ListedPin::Immediate { root, mode }).chain(gradual).collect();
-        Ok(AsOf { position, value: PinPage { items, next } })
+        Ok(ValueAtLogPosition { position, value: PinPage { items, next } })
     }
 }
 
@@ -78,7 +82,7 @@ fn gradual_pins(
     keys: KeySpace,
     (after, last): (Option<Multihash>, Option<Multihash>),
     limit: usize,
-) -> Result<PinPage<ListedPin, Multihash>, RowError> {
+) -> Result<PinPage<ListedPin, Multihash>, ReadRowError> {
     let behind_root = |root: Multihash| after_prefix(keys.roots_of(&root));
     let mut first = after.map_or_else(|| keys.first(RecordKind::Roots), behind_root);
     let end = last.map_or_else(|| keys.end(RecordKind::Roots), behind_root);
@@ -89,9 +93,9 @@ fn gradual_pins(
         let pairs = scan(view, &first, &end, limit)?;
         let is_last = pairs.len() < limit;
         for (key, id) in pairs {
-            let id = decode(&id).map_err(|source| RowError::Pin { source })?;
+            let id = decode(&id).map_err(|source| ReadRowError::Pin { source })?;
             let pin = pin_in(view, keys, &id)?;
-            let pin = pin.ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
+            let pin = pin.ok_or(ReadRowError::Pin { source: DecodeRecordError::Pin })?;
             // A page never ends between two pins of one root.
             if seen >= limit && root != Some(pin.root.multihash) {
                 return Ok(PinPage { items: pins, next: root });

@@ -2,15 +2,15 @@
 
 use blockraft_table::table::Table;
 
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::outcomes::dag_outcome::DagOutcome;
-use crate::pins::claims::ReplacementClaims;
-use crate::pins::gradual::GradualRun;
+use crate::pins::claims::PinReplacementClaims;
+use crate::pins::gradual::GradualPinOverlay;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::Notes;
 use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The pins that are released when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
@@ -20,20 +20,20 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn replaced_pins(&self, old: PinId, new: PinId) -> Result<Vec<PinId>, RowError> {
+    pub fn replaced_pins(&self, old: PinId, new: PinId) -> Result<Vec<PinId>, ReadRowError> {
         chain(old, new, |id| Ok(self.gradual_pin(id)?.value))
     }
 }
 
-impl GradualRun {
+impl GradualPinOverlay {
     /// Records that the request at `command_id`, with these notes, has found the pin `id`. The later expiry applies.
     pub(crate) fn note_request(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         id: PinId,
         command_id: PinId,
         notes: &Notes,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         if !self.knows_upkeep() {
             return Ok(());
         }
@@ -48,7 +48,7 @@ impl GradualRun {
         }
         if let Some(mut pin) = self.pin(dag, &id)? {
             if is_replaceable(&pin) {
-                pin.claims = ReplacementClaims { cancelled: Some(command_id), renewed: None };
+                pin.claims = PinReplacementClaims { cancelled: Some(command_id), renewed: None };
             }
             let requested = self.asked_expiry();
             pin.expires = pin.expires.zip(requested).map(|(own, requested)| own.max(requested));
@@ -59,10 +59,10 @@ impl GradualRun {
 
     pub(crate) fn finish_replacement(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         old: PinId,
         new: PinId,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         if self.pin(dag, &new)?.is_none_or(|successor| successor.phase != PinPhase::Complete) {
             return Ok(DagOutcome::PinIncomplete);
         }
@@ -77,8 +77,8 @@ impl GradualRun {
 fn chain(
     old: PinId,
     new: PinId,
-    read: impl Fn(&PinId) -> Result<Option<GradualPin>, RowError>,
-) -> Result<Vec<PinId>, RowError> {
+    read: impl Fn(&PinId) -> Result<Option<GradualPin>, ReadRowError>,
+) -> Result<Vec<PinId>, ReadRowError> {
     let mut chain = Vec::new();
     let mut next = Some(old);
     let mut record = read(&new)?;
@@ -98,7 +98,7 @@ fn chain(
 
 /// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim counts as being as
 /// old as the original one.
-fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: ReplacementClaims) -> bool {
+fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: PinReplacementClaims) -> bool {
     let first = record.and_then(|pin| pin.notes.first_claimant(old));
     claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))
 }

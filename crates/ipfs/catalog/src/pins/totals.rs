@@ -5,7 +5,7 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 
@@ -85,11 +85,11 @@ impl TotalsRecord {
 }
 
 /// The cluster version in `view`.
-pub(crate) fn version_in(view: &dyn View, keys: KeySpace) -> Result<ClusterVersion, RowError> {
+pub(crate) fn version_in(view: &dyn View, keys: KeySpace) -> Result<ClusterVersion, ReadRowError> {
     match TotalsRecord::load(view, keys) {
         Ok(record) => Ok(record.unwrap_or_default().version),
-        Err(LoadError::Table(source)) => Err(RowError::Table { source }),
-        Err(LoadError::Record(source)) => Err(RowError::Pin { source }),
+        Err(LoadError::Table(source)) => Err(ReadRowError::Table { source }),
+        Err(LoadError::Record(source)) => Err(ReadRowError::Pin { source }),
     }
 }
 

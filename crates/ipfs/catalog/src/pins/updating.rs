@@ -3,18 +3,18 @@
 use crate::commands::pin_update::PinUpdate;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
-use crate::pins::claims::ReplacementClaims;
+use crate::pins::claims::PinReplacementClaims;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::parse_id;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_rules::PinRules;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
     /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `command_id`.
-    pub(crate) fn update(&mut self, command_id: PinId, update: &PinUpdate) -> Result<DagOutcome, RowError> {
+    pub(crate) fn update(&mut self, command_id: PinId, update: &PinUpdate) -> Result<DagOutcome, ReadRowError> {
         let author = self.gradual.owner();
         let owner = update.owner.as_ref();
         if !self.gradual.knows_hosting() || (author.is_some() && (author != owner || update.new_owner.is_some())) {
@@ -67,7 +67,7 @@ impl PinRules<'_, '_> {
     }
 
     /// If `old` is an interim pin for `new`, gives `new` the later of the two expiries.
-    pub(crate) fn inherit_from_interim(&mut self, old: &PinId, new: &PinId) -> Result<(), RowError> {
+    pub(crate) fn inherit_from_interim(&mut self, old: &PinId, new: &PinId) -> Result<(), ReadRowError> {
         if self.gradual.knows_hosting()
             && let Some(interim) = self.gradual.pin(self.dag, old)?.filter(|pin| pin.interim_for() == Some(*new))
             && let Some(pin) = self.gradual.pin(self.dag, new)?
@@ -79,7 +79,7 @@ impl PinRules<'_, '_> {
         Ok(())
     }
 
-    fn rewrite(&mut self, id: PinId, before: &GradualPin, after: &GradualPin) -> Result<(), RowError> {
+    fn rewrite(&mut self, id: PinId, before: &GradualPin, after: &GradualPin) -> Result<(), ReadRowError> {
         if before.owner != after.owner {
             let store = &mut self.gradual.store;
             store.take(RecordKind::Roots, store.keys.root_of(before));
@@ -110,7 +110,7 @@ impl GradualPin {
             pin.stopped_at = None;
             pin.terms.replaces_direct = None;
         }
-        pin.claims = ReplacementClaims { cancelled: Some(command_id), renewed: None };
+        pin.claims = PinReplacementClaims { cancelled: Some(command_id), renewed: None };
         pin.terms.waits = true;
         pin
     }

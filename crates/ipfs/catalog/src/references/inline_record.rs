@@ -19,7 +19,7 @@ pub struct RecordTooLong;
 /// A reference holds no such record, or the record of a newer release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the reference contains no inline record that this release can read")]
-pub struct ForeignRecord;
+pub struct UnrecognizedRecordError;
 
 impl ReferenceTarget {
     /// The target that carries `record`.
@@ -41,11 +41,11 @@ impl ReferenceTarget {
     ///
     /// # Errors
     ///
-    /// [`ForeignRecord`] for any other target.
-    pub fn record<T: DeserializeOwned>(&self) -> Result<T, ForeignRecord> {
-        let CidTarget::Inline(bytes) = self.0.target() else { return Err(ForeignRecord) };
-        let Some((&FORMAT, body)) = bytes.split_first() else { return Err(ForeignRecord) };
-        postcard::from_bytes_exact(body).map_err(|_| ForeignRecord)
+    /// [`UnrecognizedRecordError`] for any other target.
+    pub fn record<T: DeserializeOwned>(&self) -> Result<T, UnrecognizedRecordError> {
+        let CidTarget::Inline(bytes) = self.0.target() else { return Err(UnrecognizedRecordError) };
+        let Some((&FORMAT, body)) = bytes.split_first() else { return Err(UnrecognizedRecordError) };
+        postcard::from_bytes_exact(body).map_err(|_| UnrecognizedRecordError)
     }
 }
 
@@ -59,7 +59,7 @@ const FORMAT: u8 = 1;
 mod tests {
     use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 
-    use super::{ForeignRecord, RECORD_BYTES_MAX, RecordTooLong};
+    use super::{RECORD_BYTES_MAX, RecordTooLong, UnrecognizedRecordError};
     use crate::references::reference::ReferenceTarget;
 
     #[test]
@@ -68,10 +68,10 @@ mod tests {
         let target = ReferenceTarget::of_record(&record).unwrap();
         assert_eq!(target.0.to_bytes(), b"\x01\x55\x00\x09\x01\x06laptop\x07");
         assert_eq!(target.record(), Ok(record));
-        assert_eq!(target.record::<u8>(), Err(ForeignRecord), "trailing bytes");
-        assert_eq!(target.record::<(String, u64, String)>(), Err(ForeignRecord), "missing bytes");
+        assert_eq!(target.record::<u8>(), Err(UnrecognizedRecordError), "trailing bytes");
+        assert_eq!(target.record::<(String, u64, String)>(), Err(UnrecognizedRecordError), "missing bytes");
         let block = ReferenceTarget(Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, b"a block")));
-        assert_eq!(block.record::<()>(), Err(ForeignRecord));
+        assert_eq!(block.record::<()>(), Err(UnrecognizedRecordError));
 
         // The text's length takes a byte.
         let longest = "a".repeat(RECORD_BYTES_MAX - 1);

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::label::Label;
 use crate::references::reference::{ReferenceChange, ReferenceTarget};
-use crate::references::reserved::Reserved;
+use crate::references::reserved::ReservedReferenceKind;
 
 /// A new MFS root, with the links that its pin needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ impl MfsCommit {
 }
 
 /// The reference that points to the MFS root.
-pub const MFS_REFERENCE: &str = Reserved::MfsRoot.prefix();
+pub const MFS_REFERENCE: &str = ReservedReferenceKind::MfsRoot.prefix();
 
 /// The name of MFS pins. Listings and removals by root skip these pins. A command line can't contain the name's first
 /// byte (NUL), so no user's pin has this name.

@@ -13,7 +13,7 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::mfs::MfsCommit;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 impl PinRules<'_, '_> {
     /// See [`CommitFolders`](crate::RequestCommand::CommitFolders). A new pin gets `new_id`.
@@ -22,7 +22,7 @@ impl PinRules<'_, '_> {
         position: Position,
         new_id: PinId,
         commit: MfsCommit,
-    ) -> Result<DagOutcome, RowError> {
+    ) -> Result<DagOutcome, ReadRowError> {
         let change = commit.change();
         let old = self.gradual.mfs_pin(self.dag, commit.expected.as_ref())?;
         // Try the move first, so that a commit that has lost a race does no further work.
@@ -43,7 +43,7 @@ impl PinRules<'_, '_> {
         Ok(outcome)
     }
 
-    fn pin_mfs(&mut self, position: Position, new_id: PinId, commit: MfsCommit) -> Result<(), RowError> {
+    fn pin_mfs(&mut self, position: Position, new_id: PinId, commit: MfsCommit) -> Result<(), ReadRowError> {
         let Some(root) = PinRoot::of(&commit.root.0) else { return Ok(()) };
         for (parent, links) in commit.links {
             // Links that can't be recorded leave the pin incomplete.
@@ -61,7 +61,7 @@ impl PinRules<'_, '_> {
     }
 
     /// Returns false if further steps have work to do.
-    fn take_steps(&mut self, pin: &PinId) -> Result<bool, RowError> {
+    fn take_steps(&mut self, pin: &PinId) -> Result<bool, ReadRowError> {
         for _ in 0..STEPS_MAX {
             if !matches!(self.gradual.advance(self.dag, pin)?, DagOutcome::PinGoesOn { .. }) {
                 return Ok(true);

@@ -6,7 +6,7 @@ use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
 use crate::pins::label::Label;
-use crate::references::reserved::Reserved;
+use crate::references::reserved::ReservedReferenceKind;
 
 /// A named reference to a CID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ impl Reference {
 
 impl Label {
     /// The prefix of each [`times_reference`](Self::times_reference).
-    pub const TIMES_PREFIX: &str = Reserved::ReferenceTimes.prefix();
+    pub const TIMES_PREFIX: &str = ReservedReferenceKind::ReferenceTimes.prefix();
 
     /// The reference that tells when this reference was changed; `None` for the program's own references.
     ///
@@ -59,7 +59,7 @@ impl Label {
     /// and its time in seconds since 1970. A change may have no record.
     #[must_use]
     pub fn times_reference(&self) -> Option<Self> {
-        if Reserved::covers(self.as_str()) {
+        if ReservedReferenceKind::covers(self.as_str()) {
             return None;
         }
         // Hashed, because the longest name leaves no space for a prefix.

@@ -3,9 +3,9 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
 use crate::pins::label::Label;
-use crate::reader::{AsOf, CatalogReader};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
 use crate::references::reference::Reference;
-use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Pair, Table};
@@ -24,10 +24,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn reference(&self, name: &Label) -> Result<AsOf<Option<Reference>>, RowError> {
+    pub fn reference(&self, name: &Label) -> Result<ValueAtLogPosition<Option<Reference>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &keys.reference(name.as_str()))? })
+        Ok(ValueAtLogPosition { position, value: record_in(view.as_ref(), &keys.reference(name.as_str()))? })
     }
 
     /// Lists the references whose names begin with `prefix`, from the first name after `after`.
@@ -41,7 +41,7 @@ impl<T: Table> CatalogReader<T> {
         prefix: &str,
         after: Option<&Label>,
         limit: usize,
-    ) -> Result<AsOf<ReferencePage>, RowError> {
+    ) -> Result<ValueAtLogPosition<ReferencePage>, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -51,8 +51,8 @@ impl<T: Table> CatalogReader<T> {
         let is_last = pairs.len() < limit;
         let reference = |(key, record): Pair| Ok((keys.reference_name(&key)?, decode(&record)?));
         let references = pairs.into_iter().map(reference).collect::<Result<Vec<_>, DecodeRecordError>>();
-        let references = references.map_err(|source| RowError::Pin { source })?;
+        let references = references.map_err(|source| ReadRowError::Pin { source })?;
         let next = references.last().map(|(name, _)| name.clone()).filter(|_| !is_last);
-        Ok(AsOf { position, value: ReferencePage { references, next } })
+        Ok(ValueAtLogPosition { position, value: ReferencePage { references, next } })
     }
 }

@@ -4,16 +4,16 @@
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
         /// The prefix of each kind, and what a restore does with it.
-        const KINDS: &[(&str, OnRestore)] = &[$((Reserved::$kind.prefix(), OnRestore::$on_restore),)*];
+        const KINDS: &[(&str, ReferenceRestorePolicy)] = &[$((ReservedReferenceKind::$kind.prefix(), ReferenceRestorePolicy::$on_restore),)*];
 
         /// A kind of reserved reference.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
-        pub enum Reserved {
+        pub enum ReservedReferenceKind {
             $($(#[$doc])* $kind,)*
         }
 
-        impl Reserved {
+        impl ReservedReferenceKind {
             /// The prefix of this kind's names. Without a final slash, it is the name of the kind's only reference.
             #[must_use]
             pub const fn prefix(self) -> &'static str {
@@ -84,7 +84,7 @@ kinds! {
 
 /// What a restore or a takeover does with a kind of reserved reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnRestore {
+pub enum ReferenceRestorePolicy {
     /// The new cluster keeps the reference.
     Kept,
     /// The new cluster keeps the reference only if the operator asks for the tokens.
@@ -93,7 +93,7 @@ pub enum OnRestore {
     Dropped,
 }
 
-impl Reserved {
+impl ReservedReferenceKind {
     /// The prefix of all reserved names.
     pub const NAMESPACE: &str = "blockraft/";
 
@@ -104,7 +104,7 @@ impl Reserved {
     }
 }
 
-impl OnRestore {
+impl ReferenceRestorePolicy {
     /// The prefixes of the kinds that are treated this way.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
         KINDS.iter().filter(move |(_, on_restore)| *on_restore == self).map(|(prefix, _)| *prefix)
@@ -113,21 +113,25 @@ impl OnRestore {
 
 #[cfg(test)]
 mod tests {
-    use super::{OnRestore, Reserved};
+    use super::{ReferenceRestorePolicy, ReservedReferenceKind};
 
     #[test]
     fn dropping_one_kind_removes_no_other() {
         let all = || {
-            [OnRestore::Kept, OnRestore::KeptWithTokens, OnRestore::Dropped].into_iter().flat_map(OnRestore::prefixes)
+            [ReferenceRestorePolicy::Kept, ReferenceRestorePolicy::KeptWithTokens, ReferenceRestorePolicy::Dropped]
+                .into_iter()
+                .flat_map(ReferenceRestorePolicy::prefixes)
         };
         for dropped in ["blockraft/replaced", "blockraft/client/", "blockraft/member/", "blockraft/key/"] {
-            assert!(OnRestore::Dropped.prefixes().any(|prefix| prefix == dropped));
+            assert!(ReferenceRestorePolicy::Dropped.prefixes().any(|prefix| prefix == dropped));
         }
         for kept in ["blockraft/open-loopback/", "blockraft/ancestor/"] {
-            assert!(OnRestore::Kept.prefixes().any(|prefix| prefix == kept));
+            assert!(ReferenceRestorePolicy::Kept.prefixes().any(|prefix| prefix == kept));
         }
-        for prefix in OnRestore::Dropped.prefixes().chain(OnRestore::KeptWithTokens.prefixes()) {
-            assert!(Reserved::covers(prefix));
+        for prefix in
+            ReferenceRestorePolicy::Dropped.prefixes().chain(ReferenceRestorePolicy::KeptWithTokens.prefixes())
+        {
+            assert!(ReservedReferenceKind::covers(prefix));
             assert_eq!(all().filter(|other| other.starts_with(prefix)).count(), 1);
         }
     }

@@ -4,7 +4,7 @@
 //! unpinned, collected, evicted to the bucket or read by its CID, and a replica has it as soon as the entry is applied.
 //! The value of a large denylist only names a file in the block store, which the server manages.
 //!
-//! A writer claims a generation in the key's [`KeyRecord`], writes the parts, and then lists them in that record, the
+//! A writer claims a generation in the key's [`SettingHeadRecord`], writes the parts, and then lists them in that record, the
 //! head. A later claim makes that last step fail. Unlisted parts of an earlier generation can therefore never be
 //! listed, and may be deleted.
 //!
@@ -14,27 +14,27 @@ use blockraft_blocks::Cid;
 use serde::{Deserialize, Serialize};
 
 use crate::references::reference::ReferenceTarget;
-use crate::references::reserved::Reserved;
+use crate::references::reserved::ReservedReferenceKind;
 
 /// The head record of a setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeyRecord {
+pub struct SettingHeadRecord {
     /// The latest generation: the index of the entry that had set the head before the claim.
     pub claimed: u64,
     /// The runs of parts that make up the value, if the setting has one.
-    pub value: Option<Vec<StoredChunk>>,
+    pub value: Option<Vec<SettingChunkId>>,
 }
 
 /// Identifies one run of a value's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredChunk {
+pub struct SettingChunkId {
     /// The generation of the writer.
     pub generation: u64,
     /// The length.
     pub bytes: usize,
 }
 
-impl StoredChunk {
+impl SettingChunkId {
     /// The name prefix of this run's parts.
     #[must_use]
     pub fn prefix(self, key: &str) -> String {
@@ -90,10 +90,10 @@ pub const RUNS_MAX: usize = 8;
 pub const PART_BYTES: usize = 125;
 
 /// The name prefix of the references that hold parts.
-pub const PARTS: &str = Reserved::SettingPart.prefix();
+pub const PARTS: &str = ReservedReferenceKind::SettingPart.prefix();
 
 /// The name prefix of head records. The setting's key follows.
-pub const SETTINGS: &str = Reserved::Setting.prefix();
+pub const SETTINGS: &str = ReservedReferenceKind::Setting.prefix();
 
 /// The name of the pins of denylist files. It is hidden like [`MFS_PIN`](crate::MFS_PIN), so that no cleanup of
 /// pins loses a list.
@@ -104,7 +104,7 @@ pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 
 #[cfg(test)]
 mod tests {
-    use super::{KeyRecord, RUNS_MAX, StoredChunk, VALUE_BYTES_MAX, cid_of, reuse};
+    use super::{RUNS_MAX, SettingChunkId, SettingHeadRecord, VALUE_BYTES_MAX, cid_of, reuse};
 
     #[test]
     fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {
@@ -121,7 +121,7 @@ mod tests {
         }
         assert!(written < 1_000 * 64 * 32, "{written}");
         assert_eq!(reuse(&runs, "other"), (0, "other"));
-        let longest = vec![StoredChunk { generation: u64::MAX, bytes: VALUE_BYTES_MAX }; RUNS_MAX];
-        let _fits = cid_of(&KeyRecord { claimed: u64::MAX, value: Some(longest) });
+        let longest = vec![SettingChunkId { generation: u64::MAX, bytes: VALUE_BYTES_MAX }; RUNS_MAX];
+        let _fits = cid_of(&SettingHeadRecord { claimed: u64::MAX, value: Some(longest) });
     }
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_id::PinId;
-use crate::sharing::share::Referrer;
-use crate::sharing::view::SharesView;
-use crate::storage::consistent_view::RowError;
+use crate::sharing::share::DagNodeReferrer;
+use crate::sharing::view::SharedHoldsView;
+use crate::storage::consistent_view::ReadRowError;
 
 /// A request for the oldest pins that cover a held DAG node.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct CoveringPinQuery {
 }
 
 impl CoveringPinQuery {
-    pub(crate) fn pins(self, shares: &SharesView<'_>) -> Result<Vec<PinId>, RowError> {
+    pub(crate) fn pins(self, shares: &SharedHoldsView<'_>) -> Result<Vec<PinId>, ReadRowError> {
         let mut budget = FIRST_BUDGET;
         loop {
             for walk in [Self::walk_up, Self::walk_down] {
@@ -35,7 +35,11 @@ impl CoveringPinQuery {
     }
 
     /// Finds the pins by walking up the referrers; `None` if the number of reads reaches `reads_max`.
-    pub(crate) fn walk_up(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
+    pub(crate) fn walk_up(
+        self,
+        shares: &SharedHoldsView<'_>,
+        reads_max: usize,
+    ) -> Result<Option<Vec<PinId>>, ReadRowError> {
         let mut pins = BTreeSet::new();
         let mut met = BTreeSet::new();
         let mut ahead = vec![self.dag_node];
@@ -43,8 +47,8 @@ impl CoveringPinQuery {
             let Some(referrers) = shares.all_referrers(&dag_node, reads_max)? else { return Ok(None) };
             for referrer in referrers {
                 match referrer {
-                    Referrer::Pin(id) => pins.extend([id]),
-                    Referrer::Parent(parent) => ahead.extend(met.insert(parent).then_some(parent)),
+                    DagNodeReferrer::Pin(id) => pins.extend([id]),
+                    DagNodeReferrer::Parent(parent) => ahead.extend(met.insert(parent).then_some(parent)),
                 }
             }
         }
@@ -52,7 +56,11 @@ impl CoveringPinQuery {
     }
 
     /// Finds the pins by walking down from the oldest pins; `None` if the number of reads reaches `reads_max`.
-    pub(crate) fn walk_down(self, shares: &SharesView<'_>, reads_max: usize) -> Result<Option<Vec<PinId>>, RowError> {
+    pub(crate) fn walk_down(
+        self,
+        shares: &SharedHoldsView<'_>,
+        reads_max: usize,
+    ) -> Result<Option<Vec<PinId>>, ReadRowError> {
         let mut pins = Vec::new();
         let mut barren = BTreeSet::new();
         let mut first = Some(self.first);
@@ -60,7 +68,7 @@ impl CoveringPinQuery {
             let page = shares.pins(&from, PINS_PER_PAGE + 1)?;
             first = page.get(PINS_PER_PAGE).map(|(id, _)| *id);
             for (id, pin) in page.into_iter().take(PINS_PER_PAGE) {
-                if shares.has_referrer(&pin.root, Referrer::Pin(id))?
+                if shares.has_referrer(&pin.root, DagNodeReferrer::Pin(id))?
                     && self.is_below(shares, pin.root, &mut barren, reads_max)?
                 {
                     pins.push(id);
@@ -80,11 +88,11 @@ impl CoveringPinQuery {
     /// is meaningless if the number of reads reaches `reads_max`.
     fn is_below(
         self,
-        shares: &SharesView<'_>,
+        shares: &SharedHoldsView<'_>,
         root: DagNodeId,
         barren: &mut BTreeSet<DagNodeId>,
         reads_max: usize,
-    ) -> Result<bool, RowError> {
+    ) -> Result<bool, ReadRowError> {
         if root == self.dag_node {
             return Ok(true);
         }

@@ -14,9 +14,9 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase, PinSize};
 use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
-use crate::sharing::share::Referrer;
-use crate::sharing::view::SharesView;
-use crate::storage::consistent_view::RowError;
+use crate::sharing::share::DagNodeReferrer;
+use crate::sharing::view::SharedHoldsView;
+use crate::storage::consistent_view::ReadRowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for
@@ -27,29 +27,29 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn measure_pin(&self, id: &PinId, should_continue: impl Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+    pub fn measure_pin(&self, id: &PinId, should_continue: impl Fn() -> bool) -> Result<Option<PinSize>, ReadRowError> {
         let view = self.view();
-        let shares = SharesView::new(view.as_ref(), self.moment(view.as_ref())?.1);
+        let shares = SharedHoldsView::new(view.as_ref(), self.moment(view.as_ref())?.1);
         let Some(pin) = shares.pin(id)?.filter(GradualPin::needs_measuring) else { return Ok(None) };
         race(&shares, pin.root, &should_continue)
     }
 }
 
 fn race(
-    shares: &SharesView<'_>,
+    shares: &SharedHoldsView<'_>,
     root: DagNodeId,
     should_continue: &dyn Fn() -> bool,
-) -> Result<Option<PinSize>, RowError> {
+) -> Result<Option<PinSize>, ReadRowError> {
     let mut plain = DagNodeCounter::new(root, None);
     let mut difference = base_of(shares, root)?.map(|base| DagDifference::new(root, &base));
     while should_continue() {
         let before = shares.reads();
         match difference.as_mut().map(|difference| difference.go_on(shares, READS_PER_ROUND)).transpose()? {
-            Some(MeasureProgress::Done(size)) => return Ok(Some(size)),
-            Some(MeasureProgress::TooCostly) => difference = None,
-            Some(MeasureProgress::GoesOn) | None => {}
+            Some(DagSizeCountProgress::Done(size)) => return Ok(Some(size)),
+            Some(DagSizeCountProgress::TooCostly) => difference = None,
+            Some(DagSizeCountProgress::GoesOn) | None => {}
         }
-        if let MeasureProgress::Done(size) = plain.go_on(shares, READS_PER_ROUND.max(shares.reads() - before))? {
+        if let DagSizeCountProgress::Done(size) = plain.go_on(shares, READS_PER_ROUND.max(shares.reads() - before))? {
             return Ok(Some(size));
         }
     }
@@ -58,7 +58,7 @@ fn race(
 
 /// Chooses the base: the measured pin that covers the most of a sample of shared DAG nodes near `root`. The newest pin
 /// wins a tie.
-fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, RowError> {
+fn base_of(shares: &SharedHoldsView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, ReadRowError> {
     let mut votes = BTreeMap::<PinId, usize>::new();
     let mut ahead = VecDeque::from([root]);
     let mut samples = 0;
@@ -83,15 +83,15 @@ fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin
 }
 
 /// Some pins that cover a DAG node, found through the newest referrers.
-fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
+fn recent_pins_above(shares: &SharedHoldsView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, ReadRowError> {
     let mut pins = BTreeSet::new();
     let mut ahead = vec![dag_node];
     let reads_max = shares.reads() + SAMPLE_READS_MAX;
     while let Some(dag_node) = ahead.pop().filter(|_| shares.reads() < reads_max) {
         for referrer in shares.referrers(&dag_node, SAMPLE_FAR_MAX)? {
             match referrer {
-                Referrer::Pin(id) => pins.extend([id]),
-                Referrer::Parent(parent) => ahead.push(parent),
+                DagNodeReferrer::Pin(id) => pins.extend([id]),
+                DagNodeReferrer::Parent(parent) => ahead.push(parent),
             }
         }
     }
@@ -99,7 +99,7 @@ fn recent_pins_above(shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<BTr
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MeasureProgress {
+pub(crate) enum DagSizeCountProgress {
     GoesOn,
     Done(PinSize),
     /// A DAG node has more ancestors than the base has DAG nodes.
@@ -120,20 +120,26 @@ impl DagDifference {
         Self { base: base.size(), added: only(root, base.root), removed: only(base.root, root) }
     }
 
-    pub(crate) fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<MeasureProgress, RowError> {
+    pub(crate) fn go_on(
+        &mut self,
+        shares: &SharedHoldsView<'_>,
+        reads: usize,
+    ) -> Result<DagSizeCountProgress, ReadRowError> {
         Ok(match (self.added.go_on(shares, reads)?, self.removed.go_on(shares, reads)?) {
-            (MeasureProgress::Done(added), MeasureProgress::Done(removed)) => {
+            (DagSizeCountProgress::Done(added), DagSizeCountProgress::Done(removed)) => {
                 let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).checked_sub(of(removed));
                 match (sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)) {
                     (Some(dag_nodes), Some(blocks), Some(bytes)) => {
-                        MeasureProgress::Done(PinSize::new(dag_nodes, blocks, bytes))
+                        DagSizeCountProgress::Done(PinSize::new(dag_nodes, blocks, bytes))
                     }
                     // The base's size is wrong, so only the plain count can be used.
-                    _ => MeasureProgress::TooCostly,
+                    _ => DagSizeCountProgress::TooCostly,
                 }
             }
-            (MeasureProgress::TooCostly, _) | (_, MeasureProgress::TooCostly) => MeasureProgress::TooCostly,
-            _ => MeasureProgress::GoesOn,
+            (DagSizeCountProgress::TooCostly, _) | (_, DagSizeCountProgress::TooCostly) => {
+                DagSizeCountProgress::TooCostly
+            }
+            _ => DagSizeCountProgress::GoesOn,
         })
     }
 }
@@ -154,19 +160,19 @@ impl DagNodeCounter {
         Self { other, ahead: vec![root], dag_nodes: BTreeSet::new(), twins: BTreeSet::new(), size: PinSize::default() }
     }
 
-    fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<MeasureProgress, RowError> {
+    fn go_on(&mut self, shares: &SharedHoldsView<'_>, reads: usize) -> Result<DagSizeCountProgress, ReadRowError> {
         let reads_max = shares.reads().saturating_add(reads);
         while shares.reads() < reads_max {
-            let Some(dag_node) = self.ahead.pop() else { return Ok(MeasureProgress::Done(self.size)) };
+            let Some(dag_node) = self.ahead.pop() else { return Ok(DagSizeCountProgress::Done(self.size)) };
             self.visit(shares, dag_node)?;
             if self.other.as_ref().is_some_and(|other| other.has_given_up) {
-                return Ok(MeasureProgress::TooCostly);
+                return Ok(DagSizeCountProgress::TooCostly);
             }
         }
-        Ok(MeasureProgress::GoesOn)
+        Ok(DagSizeCountProgress::GoesOn)
     }
 
-    fn visit(&mut self, shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<(), RowError> {
+    fn visit(&mut self, shares: &SharedHoldsView<'_>, dag_node: DagNodeId) -> Result<(), ReadRowError> {
         if self.dag_nodes.contains(&dag_node) || self.is_in_other(shares, dag_node)? {
             return Ok(());
         }
@@ -193,7 +199,7 @@ impl DagNodeCounter {
         Ok(())
     }
 
-    fn is_in_other(&mut self, shares: &SharesView<'_>, dag_node: DagNodeId) -> Result<bool, RowError> {
+    fn is_in_other(&mut self, shares: &SharedHoldsView<'_>, dag_node: DagNodeId) -> Result<bool, ReadRowError> {
         self.other.as_mut().map_or(Ok(false), |other| other.contains(shares, dag_node))
     }
 }
@@ -212,7 +218,7 @@ impl DagMembership {
         Self { inside: BTreeSet::from([root]), outside: BTreeSet::new(), search_reads_max, has_given_up: false }
     }
 
-    fn contains(&mut self, shares: &SharesView<'_>, start: DagNodeId) -> Result<bool, RowError> {
+    fn contains(&mut self, shares: &SharedHoldsView<'_>, start: DagNodeId) -> Result<bool, ReadRowError> {
         if self.inside.contains(&start) {
             return Ok(true);
         }
@@ -226,7 +232,7 @@ impl DagMembership {
                 return Ok(false);
             };
             for referrer in referrers {
-                let Referrer::Parent(mut parent) = referrer else { continue };
+                let DagNodeReferrer::Parent(mut parent) = referrer else { continue };
                 if parent == start || self.outside.contains(&parent) || came_from.contains_key(&parent) {
                     continue;
                 }

@@ -16,10 +16,10 @@ use crate::dag::node_id::DagNodeId;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin_id::PinId;
-use crate::reader::{AsOf, CatalogReader};
-use crate::sharing::share::Referrer;
-use crate::sharing::view::SharesView;
-use crate::storage::consistent_view::{RowError, record_in, scan};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
+use crate::sharing::share::DagNodeReferrer;
+use crate::sharing::view::SharedHoldsView;
+use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
@@ -27,11 +27,11 @@ use crate::storage::overlay::after_prefix;
 #[derive(Debug)]
 pub struct PublicBlocks {
     needs_mark: bool,
-    memory: Mutex<PublicSearchCache>,
+    memory: Mutex<PublicPinSearchCache>,
 }
 
 #[derive(Debug, Default)]
-struct PublicSearchCache {
+struct PublicPinSearchCache {
     witnesses: BTreeMap<DagNodeId, PinId>,
     /// The previous generation of `witnesses`.
     older: BTreeMap<DagNodeId, PinId>,
@@ -45,7 +45,7 @@ struct PublicPinSearch<'a> {
     view: &'a dyn View,
     keys: KeySpace,
     position: Position,
-    shares: SharesView<'a>,
+    shares: SharedHoldsView<'a>,
     reads_max: usize,
 }
 
@@ -73,10 +73,10 @@ impl PublicBlocks {
         catalog: &CatalogReader<T>,
         multihash: &Multihash,
         reads_max: usize,
-    ) -> Result<AsOf<Option<bool>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Option<bool>>, ReadRowError> {
         let view = catalog.view();
         let (position, keys) = catalog.moment(view.as_ref())?;
-        let shares = SharesView::new(view.as_ref(), keys);
+        let shares = SharedHoldsView::new(view.as_ref(), keys);
         let search = PublicPinSearch { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
         // A block may have millions of referrers, and usually one of the first few leads to a witness.
         let mut width = 8_usize;
@@ -84,7 +84,7 @@ impl PublicBlocks {
             let found = search.block(multihash, width)?;
             width = width.saturating_mul(8);
             if found.is_some() || search.is_spent() || width > reads_max {
-                return Ok(AsOf { position, value: found });
+                return Ok(ValueAtLogPosition { position, value: found });
             }
         }
     }
@@ -92,7 +92,7 @@ impl PublicBlocks {
 
 impl PublicPinSearch<'_> {
     /// Reads `width` records of each list of holds or referrers. `None` if that isn't enough to decide.
-    fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
+    fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, ReadRowError> {
         let block_refs = self.shares.block_refs(multihash)?;
         let held = self.shares.held(*multihash, &block_refs)?;
         let mut is_whole = true;
@@ -106,7 +106,7 @@ impl PublicPinSearch<'_> {
         let holds = scan(self.view, &first, &after_prefix(first.clone()), width)?;
         let mut holders = BTreeSet::new();
         for (key, _) in &holds {
-            let (id, _) = self.keys.holder(multihash, key).map_err(|source| RowError::Pin { source })?;
+            let (id, _) = self.keys.holder(multihash, key).map_err(|source| ReadRowError::Pin { source })?;
             if holders.insert(id) && self.is_public(id)? {
                 return Ok(Some(true));
             }
@@ -117,8 +117,8 @@ impl PublicPinSearch<'_> {
     }
 
     /// Searches depth first, starting with the newest referrers.
-    fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, RowError> {
-        let mut ahead = vec![(Referrer::Parent(start), 0)];
+    fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, ReadRowError> {
+        let mut ahead = vec![(DagNodeReferrer::Parent(start), 0)];
         let mut path = Vec::new();
         let mut met = BTreeSet::new();
         let mut is_whole = true;
@@ -128,8 +128,8 @@ impl PublicPinSearch<'_> {
             }
             path.truncate(depth);
             let witness = match referrer {
-                Referrer::Pin(id) => Some(id),
-                Referrer::Parent(dag_node) => {
+                DagNodeReferrer::Pin(id) => Some(id),
+                DagNodeReferrer::Parent(dag_node) => {
                     let memory = self.blocks.memory.lock();
                     if memory.is_barren(&dag_node, self.position) || !met.insert(dag_node) {
                         continue;
@@ -146,7 +146,7 @@ impl PublicPinSearch<'_> {
                 self.blocks.memory.lock().note_witness(id, links.chain(&path));
                 return Ok(Some(true));
             }
-            if let Referrer::Parent(dag_node) = referrer {
+            if let DagNodeReferrer::Parent(dag_node) = referrer {
                 let referrers = self.shares.referrers(&dag_node, width)?;
                 is_whole &= referrers.len() < width;
                 ahead.extend(referrers.into_iter().map(|referrer| (referrer, depth + 1)));
@@ -158,7 +158,7 @@ impl PublicPinSearch<'_> {
         Ok(is_whole.then_some(false))
     }
 
-    fn is_public(&self, id: PinId) -> Result<bool, RowError> {
+    fn is_public(&self, id: PinId) -> Result<bool, ReadRowError> {
         let Some(pin) = self.shares.pin(&id)?.filter(|pin| pin.phase != PinPhase::Releasing) else { return Ok(false) };
         if self.blocks.needs_mark {
             return Ok(pin.name.as_str().starts_with(SHARED_PREFIX));
@@ -173,7 +173,7 @@ impl PublicPinSearch<'_> {
     }
 }
 
-impl PublicSearchCache {
+impl PublicPinSearchCache {
     fn witness(&self, dag_node: &DagNodeId) -> Option<PinId> {
         self.witnesses.get(dag_node).or_else(|| self.older.get(dag_node)).copied()
     }

@@ -6,27 +6,27 @@ use serde::{Deserialize, Serialize};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::consistent_view::{RowError, records_of};
+use crate::storage::consistent_view::{ReadRowError, records_of};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a DAG node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SharedHold {
-    pub(crate) state: ShareState,
+pub(crate) struct DagNodeHoldRecord {
+    pub(crate) state: DagNodeHoldState,
     /// The length of the block, once the DAG node is held.
     pub(crate) length: u64,
     /// The newest pin whose counts include the DAG node.
     pub(crate) counted_by: Option<PinId>,
     /// The newest referrers, the newest last.
-    pub(crate) near: Vec<Referrer>,
+    pub(crate) near: Vec<DagNodeReferrer>,
     /// The number of further referrers, each of which is stored in a record of its own.
     pub(crate) far: u64,
 }
 
 /// How much of a DAG node and its subgraph is held. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum ShareState {
+pub(crate) enum DagNodeHoldState {
     /// No step has found both the block and its links yet.
     #[default]
     Wanted,
@@ -40,24 +40,24 @@ pub(crate) enum ShareState {
 
 /// A held parent or a pin that keeps a DAG node held. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Referrer {
+pub(crate) enum DagNodeReferrer {
     Pin(PinId),
     Parent(DagNodeId),
 }
 
-impl SharedHold {
+impl DagNodeHoldRecord {
     pub(crate) fn is_held(&self) -> bool {
-        self.state != ShareState::Wanted
+        self.state != DagNodeHoldState::Wanted
     }
 
     /// Whether the DAG node and everything below it are held, so that a pin needn't descend.
     pub(crate) const fn is_whole(&self) -> bool {
-        matches!(self.state, ShareState::Leaf | ShareState::Whole)
+        matches!(self.state, DagNodeHoldState::Leaf | DagNodeHoldState::Whole)
     }
 
     /// Whether the DAG node is a referrer of other DAG nodes.
     pub(crate) const fn is_parent(&self) -> bool {
-        matches!(self.state, ShareState::Open | ShareState::Whole)
+        matches!(self.state, DagNodeHoldState::Open | DagNodeHoldState::Whole)
     }
 
     pub(crate) const fn referrers(&self) -> u64 {
@@ -65,7 +65,7 @@ impl SharedHold {
     }
 
     /// Adds a new referrer. The caller stores the updated record.
-    pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: Referrer) {
+    pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: DagNodeReferrer) {
         if self.near.len() >= NEAR_MAX {
             let oldest = self.near.remove(0);
             store.add(RecordKind::Referrers, oldest.key(store.keys, dag_node), encode(&()));
@@ -82,8 +82,8 @@ impl SharedHold {
         store: &mut PinStore,
         view: &dyn View,
         dag_node: &DagNodeId,
-        referrer: Referrer,
-    ) -> Result<bool, RowError> {
+        referrer: DagNodeReferrer,
+    ) -> Result<bool, ReadRowError> {
         if let Some(at_index) = self.near.iter().position(|near| *near == referrer) {
             self.near.remove(at_index);
             return Ok(true);
@@ -98,23 +98,23 @@ impl SharedHold {
     }
 }
 
-impl Referrer {
-    /// The key of a referrer that doesn't fit into the `SharedHold` record of `dag_node`.
+impl DagNodeReferrer {
+    /// The key of a referrer that doesn't fit into the `DagNodeHoldRecord` record of `dag_node`.
     pub(crate) fn key(&self, keys: KeySpace, dag_node: &DagNodeId) -> Vec<u8> {
         [keys.referrers_of(dag_node), encode(self)].concat()
     }
 }
 
-/// The stored `SharedHold` of each DAG node.
+/// The stored `DagNodeHoldRecord` of each DAG node.
 pub(crate) fn shares_of(
     view: &dyn View,
     keys: KeySpace,
     dag_nodes: &[DagNodeId],
-) -> Result<Vec<Option<SharedHold>>, RowError> {
-    let decode = |_: &_, record: &_| decode(record).map_err(|source| RowError::Pin { source });
+) -> Result<Vec<Option<DagNodeHoldRecord>>, ReadRowError> {
+    let decode = |_: &_, record: &_| decode(record).map_err(|source| ReadRowError::Pin { source });
     records_of(view, dag_nodes, |dag_node| keys.share(dag_node), decode)
 }
 
-/// The number of referrers stored inside a `SharedHold`: enough for an old version of a DAG, its successor, and one
+/// The number of referrers stored inside a `DagNodeHoldRecord`: enough for an old version of a DAG, its successor, and one
 /// more.
 const NEAR_MAX: usize = 3;

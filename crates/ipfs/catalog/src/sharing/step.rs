@@ -7,58 +7,58 @@
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
 use crate::dag::walk::LinkLookup;
-use crate::pins::gradual_pin::{FrontierPart, GradualPin, HoldMode, PinPhase};
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinFrontierPart, PinPhase};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::sharing::share::{Referrer, ShareState, SharedHold, shares_of};
+use crate::sharing::share::{DagNodeHoldRecord, DagNodeHoldState, DagNodeReferrer, shares_of};
 use crate::storage::cache::RecordCache;
-use crate::storage::consistent_view::{RowError, record_in};
+use crate::storage::consistent_view::{ReadRowError, record_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::DecodeRecordError;
 
 /// The state of a step in progress.
-pub(crate) struct SharingStep<'run, 'view> {
+pub(crate) struct SharedHoldPinStep<'run, 'view> {
     store: &'run mut PinStore,
-    shares: &'run mut RecordCache<DagNodeId, SharedHold>,
-    dag: &'run mut DagRun<'view>,
+    shares: &'run mut RecordCache<DagNodeId, DagNodeHoldRecord>,
+    dag: &'run mut DagRecordOverlay<'view>,
     id: PinId,
     pin: &'run mut GradualPin,
     /// The remainder of the step's limits.
-    left: StepLimits,
+    left: PinStepLimits,
     /// Discovered DAG nodes that are yet to be examined, and aren't on the frontier.
     stack: IndexSet<DagNodeId, RandomState>,
     /// The DAG nodes whose records were [read ahead](Self::look_ahead).
     foreseen: IndexSet<DagNodeId, RandomState>,
 }
 
-impl<'run, 'view> SharingStep<'run, 'view> {
+impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
     pub(crate) fn new(
         store: &'run mut PinStore,
-        shares: &'run mut RecordCache<DagNodeId, SharedHold>,
-        dag: &'run mut DagRun<'view>,
+        shares: &'run mut RecordCache<DagNodeId, DagNodeHoldRecord>,
+        dag: &'run mut DagRecordOverlay<'view>,
         id: PinId,
         pin: &'run mut GradualPin,
-        limits: StepLimits,
+        limits: PinStepLimits,
     ) -> Self {
         Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default(), foreseen: IndexSet::default() }
     }
 
     /// Makes the pin a referrer of its root, before the first step.
-    pub(crate) fn refer_to_root(mut self) -> Result<(), RowError> {
+    pub(crate) fn refer_to_root(mut self) -> Result<(), ReadRowError> {
         let root = self.pin.root;
         let mut share = self.take_or_new(&root)?.0;
-        share.add(self.store, &root, Referrer::Pin(self.id));
+        share.add(self.store, &root, DagNodeReferrer::Pin(self.id));
         self.save(&root, share);
         Ok(())
     }
 
     /// Runs the step. The pin has no work left if its frontier is empty afterwards.
-    pub(crate) fn take(mut self) -> Result<(), RowError> {
+    pub(crate) fn take(mut self) -> Result<(), ReadRowError> {
         // A conversion is finished before a release begins, since the frontier can serve only one of the two.
         if self.pin.holding == HoldMode::Converting {
             self.walk(Self::convert)?;
@@ -73,7 +73,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             PinPhase::Complete => Ok(()),
             PinPhase::Releasing => {
                 let root = self.pin.root;
-                self.withdraw(&root, Referrer::Pin(self.id))?;
+                self.withdraw(&root, DagNodeReferrer::Pin(self.id))?;
                 self.walk(Self::release)?;
                 self.drain_visited(|_, _| Ok(()))
             }
@@ -81,15 +81,18 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Examines DAG nodes up to the limits. `examine` returns false for a DAG node without block or links.
-    fn walk(&mut self, examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, RowError>) -> Result<(), RowError> {
+    fn walk(
+        &mut self,
+        examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, ReadRowError>,
+    ) -> Result<(), ReadRowError> {
         let part = self.pin.frontier.begin_step();
         let mut due = self.next(part)?.into_iter();
         while self.left.dag_nodes_max > 0 && self.left.links_max > 0 {
             let (dag_node, from) = if let Some(dag_node) = self.stack.pop() {
-                (dag_node, FrontierPart::Ahead)
+                (dag_node, PinFrontierPart::Ahead)
             } else if let Some(dag_node) = due.next() {
                 self.pin.frontier.pass(part, dag_node);
-                if part == FrontierPart::Ahead {
+                if part == PinFrontierPart::Ahead {
                     self.store.remove_from_frontier(&self.id, &mut self.pin.frontier, part, &dag_node);
                 }
                 (dag_node, part)
@@ -105,18 +108,20 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             let frontier = &mut self.pin.frontier;
             frontier.missed = match is_done {
                 true => 0,
-                false => frontier.missed + u64::from(from == FrontierPart::Lacking || frontier.is_round_over()),
+                false => frontier.missed + u64::from(from == PinFrontierPart::Lacking || frontier.is_round_over()),
             };
             match (is_done, from) {
-                (true, FrontierPart::Lacking) => {
-                    self.store.remove_from_frontier(&self.id, frontier, FrontierPart::Lacking, &dag_node);
+                (true, PinFrontierPart::Lacking) => {
+                    self.store.remove_from_frontier(&self.id, frontier, PinFrontierPart::Lacking, &dag_node);
                 }
-                (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &dag_node),
+                (false, PinFrontierPart::Ahead) => {
+                    self.store.want(&self.id, frontier, PinFrontierPart::Lacking, &dag_node)
+                }
                 _ => {}
             }
         }
         for dag_node in self.stack.drain(..) {
-            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Ahead, &dag_node);
+            self.store.want(&self.id, &mut self.pin.frontier, PinFrontierPart::Ahead, &dag_node);
         }
         Ok(())
     }
@@ -140,27 +145,30 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Removes visited DAG nodes from the frontier, once none is left to hold.
-    fn drain_visited(&mut self, each: impl Fn(&mut Self, &DagNodeId) -> Result<(), RowError>) -> Result<(), RowError> {
+    fn drain_visited(
+        &mut self,
+        each: impl Fn(&mut Self, &DagNodeId) -> Result<(), ReadRowError>,
+    ) -> Result<(), ReadRowError> {
         if self.pin.frontier.wanted() == 0 {
-            let visited = self.next(FrontierPart::Visited)?;
+            let visited = self.next(PinFrontierPart::Visited)?;
             self.look_ahead_shares(&visited);
             for dag_node in visited {
                 self.left.dag_nodes_max -= 1;
-                self.pin.frontier.pass(FrontierPart::Visited, dag_node);
-                self.store.remove_from_frontier(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &dag_node);
+                self.pin.frontier.pass(PinFrontierPart::Visited, dag_node);
+                self.store.remove_from_frontier(&self.id, &mut self.pin.frontier, PinFrontierPart::Visited, &dag_node);
                 each(self, &dag_node)?;
             }
         }
         Ok(())
     }
 
-    fn seal(&mut self, dag_node: &DagNodeId) -> Result<(), RowError> {
+    fn seal(&mut self, dag_node: &DagNodeId) -> Result<(), ReadRowError> {
         let share = self.find(dag_node)?.ok_or_else(contradiction)?;
-        self.save(dag_node, SharedHold { state: ShareState::Whole, ..share });
+        self.save(dag_node, DagNodeHoldRecord { state: DagNodeHoldState::Whole, ..share });
         Ok(())
     }
 
-    fn fill(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+    fn fill(&mut self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
         let links = if share.is_whole() { Some(DagLinks::default()) } else { self.follow(dag_node)? };
         let Some(links) = links else { return Ok(false) };
@@ -173,10 +181,14 @@ impl<'run, 'view> SharingStep<'run, 'view> {
             if below.is_whole() {
                 self.count(link, &mut below)?;
             } else {
-                // Each DAG node on the frontier of a filling pin has a `SharedHold` record.
+                // Each DAG node on the frontier of a filling pin has a `DagNodeHoldRecord` record.
                 self.discover(
                     link,
-                    if is_new { &[] } else { &[FrontierPart::Visited, FrontierPart::Ahead, FrontierPart::Lacking] },
+                    if is_new {
+                        &[]
+                    } else {
+                        &[PinFrontierPart::Visited, PinFrontierPart::Ahead, PinFrontierPart::Lacking]
+                    },
                 )?;
             }
             self.save(link, below);
@@ -185,7 +197,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Replaces a private hold of a complete pin with a shared one. The pin's counts don't change.
-    fn convert(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+    fn convert(&mut self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
         let links = self.follow(dag_node)?.ok_or_else(contradiction)?;
         let referrer = self.hold(dag_node, &mut share, &links)?;
@@ -198,20 +210,20 @@ impl<'run, 'view> SharingStep<'run, 'view> {
                 self.save(link, below);
             }
             if self.store.holds(self.dag.view(), &self.id, link)? {
-                self.discover(link, &[FrontierPart::Ahead])?;
+                self.discover(link, &[PinFrontierPart::Ahead])?;
             }
         }
         Ok(true)
     }
 
     /// Releases a DAG node, unless it has a referrer: another pin may have referred to it since the last step.
-    fn release(&mut self, dag_node: &DagNodeId) -> Result<bool, RowError> {
+    fn release(&mut self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         let Some(share) = self.find(dag_node)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
         self.store.count_removed(RecordKind::Shares);
         self.shares.set(*dag_node, None);
         if share.is_parent() {
             for link in self.follow(dag_node)?.ok_or_else(contradiction)?.as_slice() {
-                self.withdraw(link, Referrer::Parent(*dag_node))?;
+                self.withdraw(link, DagNodeReferrer::Parent(*dag_node))?;
             }
         }
         if share.is_held() {
@@ -225,14 +237,14 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Removes a referrer, if present. The pin that removes the last referrer releases the DAG node.
-    fn withdraw(&mut self, dag_node: &DagNodeId, referrer: Referrer) -> Result<(), RowError> {
+    fn withdraw(&mut self, dag_node: &DagNodeId, referrer: DagNodeReferrer) -> Result<(), ReadRowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         if let Some(share) = &mut cached.value
             && share.remove(self.store, self.dag.view(), dag_node, referrer)?
         {
             cached.is_changed = true;
             if share.referrers() == 0 {
-                self.discover(dag_node, &[FrontierPart::Ahead, FrontierPart::Lacking])?;
+                self.discover(dag_node, &[PinFrontierPart::Ahead, PinFrontierPart::Lacking])?;
             }
         }
         Ok(())
@@ -243,30 +255,32 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     fn hold(
         &mut self,
         dag_node: &DagNodeId,
-        share: &mut SharedHold,
+        share: &mut DagNodeHoldRecord,
         links: &DagLinks,
-    ) -> Result<Option<Referrer>, RowError> {
+    ) -> Result<Option<DagNodeReferrer>, ReadRowError> {
         let is_first = !share.is_held();
         if is_first {
             share.length = self.dag.hold(dag_node.multihash)?;
-            share.state = if links.as_slice().is_empty() { ShareState::Leaf } else { ShareState::Open };
+            share.state = if links.as_slice().is_empty() { DagNodeHoldState::Leaf } else { DagNodeHoldState::Open };
         }
-        if share.state == ShareState::Open {
-            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Visited, dag_node);
+        if share.state == DagNodeHoldState::Open {
+            self.store.want(&self.id, &mut self.pin.frontier, PinFrontierPart::Visited, dag_node);
         }
-        Ok(is_first.then_some(Referrer::Parent(*dag_node)))
+        Ok(is_first.then_some(DagNodeReferrer::Parent(*dag_node)))
     }
 
     /// Adds a held DAG node to the counts of the pin, and detects when the counts stop being exact: the pin skips the
     /// DAG nodes below, a newer pin has overwritten `counted_by`, or the pin may have counted the block under another
     /// codec.
-    fn count(&mut self, dag_node: &DagNodeId, share: &mut SharedHold) -> Result<(), RowError> {
+    fn count(&mut self, dag_node: &DagNodeId, share: &mut DagNodeHoldRecord) -> Result<(), ReadRowError> {
         let mark = Some(self.id);
         if share.counted_by == mark {
             return Ok(());
         }
         if self.pin.holding == HoldMode::Shared
-            && (share.state == ShareState::Whole || mark < share.counted_by || self.dag.may_have_twin(dag_node)?)
+            && (share.state == DagNodeHoldState::Whole
+                || mark < share.counted_by
+                || self.dag.may_have_twin(dag_node)?)
         {
             self.pin.holding = HoldMode::Unmeasured;
         }
@@ -278,7 +292,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// Puts a DAG node on the stack, unless the DAG node is there already or in one of `parts`.
-    fn discover(&mut self, dag_node: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
+    fn discover(&mut self, dag_node: &DagNodeId, parts: &[PinFrontierPart]) -> Result<(), ReadRowError> {
         for &part in parts {
             if self.pin.frontier.count(part) > 0 && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
                 return Ok(());
@@ -289,24 +303,24 @@ impl<'run, 'view> SharingStep<'run, 'view> {
     }
 
     /// The links of a DAG node, charged to the step; `None` if block or links are missing.
-    fn follow(&mut self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+    fn follow(&mut self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, ReadRowError> {
         let LinkLookup::Known(links) = self.dag.link_lookup(dag_node, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
         self.look_ahead_shares(links.as_slice());
         Ok(Some(links))
     }
 
-    fn next(&self, part: FrontierPart) -> Result<Vec<DagNodeId>, RowError> {
+    fn next(&self, part: PinFrontierPart) -> Result<Vec<DagNodeId>, ReadRowError> {
         self.store.next(self.dag.view(), &self.id, &self.pin.frontier, part, self.left.dag_nodes_max)
     }
 
-    fn find(&self, dag_node: &DagNodeId) -> Result<Option<SharedHold>, RowError> {
+    fn find(&self, dag_node: &DagNodeId) -> Result<Option<DagNodeHoldRecord>, ReadRowError> {
         self.shares.get(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))
     }
 
-    /// Moves a DAG node's `SharedHold` out of the cache, and returns whether it is new. The caller must
+    /// Moves a DAG node's `DagNodeHoldRecord` out of the cache, and returns whether it is new. The caller must
     /// [save](Self::save) it before looking up another.
-    fn take_or_new(&mut self, dag_node: &DagNodeId) -> Result<(SharedHold, bool), RowError> {
+    fn take_or_new(&mut self, dag_node: &DagNodeId) -> Result<(DagNodeHoldRecord, bool), ReadRowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         let is_new = cached.value.is_none();
         if is_new {
@@ -315,7 +329,7 @@ impl<'run, 'view> SharingStep<'run, 'view> {
         Ok((cached.value.take().unwrap_or_default(), is_new))
     }
 
-    fn save(&mut self, dag_node: &DagNodeId, share: SharedHold) {
+    fn save(&mut self, dag_node: &DagNodeId, share: DagNodeHoldRecord) {
         self.shares.set(*dag_node, Some(share));
     }
 }
@@ -326,6 +340,6 @@ const WAITING_AHEAD_MAX: usize = 32;
 const AHEAD_MAX: usize = 96;
 
 /// The error for records that break an invariant of shared holds.
-const fn contradiction() -> RowError {
-    RowError::Pin { source: DecodeRecordError::Pin }
+const fn contradiction() -> ReadRowError {
+    ReadRowError::Pin { source: DecodeRecordError::Pin }
 }

@@ -10,20 +10,20 @@ use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::sharing::share::{Referrer, SharedHold};
-use crate::storage::consistent_view::{RowError, block_refs_in, links_in, pin_in, record_in, scan};
+use crate::sharing::share::{DagNodeHoldRecord, DagNodeReferrer};
+use crate::storage::consistent_view::{ReadRowError, block_refs_in, links_in, pin_in, record_in, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::decode;
 
 /// The shared holds at one moment.
-pub(crate) struct SharesView<'a> {
+pub(crate) struct SharedHoldsView<'a> {
     view: &'a dyn View,
     keys: KeySpace,
     reads: Cell<usize>,
 }
 
-impl<'a> SharesView<'a> {
+impl<'a> SharedHoldsView<'a> {
     pub(crate) const fn new(view: &'a dyn View, keys: KeySpace) -> Self {
         Self { view, keys, reads: Cell::new(0) }
     }
@@ -33,38 +33,38 @@ impl<'a> SharesView<'a> {
         self.reads.get()
     }
 
-    /// A DAG node's `SharedHold`; an empty one if none is stored.
-    pub(crate) fn share(&self, dag_node: &DagNodeId) -> Result<SharedHold, RowError> {
+    /// A DAG node's `DagNodeHoldRecord`; an empty one if none is stored.
+    pub(crate) fn share(&self, dag_node: &DagNodeId) -> Result<DagNodeHoldRecord, ReadRowError> {
         self.charge(1);
         Ok(record_in(self.view, &self.keys.share(dag_node))?.unwrap_or_default())
     }
 
-    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
+    pub(crate) fn block_refs(&self, multihash: &Multihash) -> Result<BlockRefs, ReadRowError> {
         self.charge(1);
         Ok(block_refs_in(self.view, self.keys, multihash)?.unwrap_or_default())
     }
 
-    pub(crate) fn pin(&self, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    pub(crate) fn pin(&self, id: &PinId) -> Result<Option<GradualPin>, ReadRowError> {
         self.charge(1);
         pin_in(self.view, self.keys, id)
     }
 
     /// At most `limit` pins, from the id `first` on.
-    pub(crate) fn pins(&self, first: &PinId, limit: usize) -> Result<Vec<(PinId, GradualPin)>, RowError> {
+    pub(crate) fn pins(&self, first: &PinId, limit: usize) -> Result<Vec<(PinId, GradualPin)>, ReadRowError> {
         let pairs = scan(self.view, &self.keys.pin(first), &self.keys.end(RecordKind::Pins), limit)?;
         self.charge(1 + pairs.len());
         let pins = pairs.iter().map(|(key, record)| Ok((self.keys.pin_id(key)?, GradualPin::decode(record)?)));
-        pins.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+        pins.collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 
-    pub(crate) fn links(&self, dag_node: &DagNodeId) -> Result<DagLinks, RowError> {
+    pub(crate) fn links(&self, dag_node: &DagNodeId) -> Result<DagLinks, ReadRowError> {
         let links = links_in(self.view, self.keys, dag_node)?.unwrap_or_default();
         self.charge(1 + links.as_slice().len() / LINKS_PER_READ);
         Ok(links)
     }
 
     /// The held DAG nodes of a block, given its `BlockRefs`.
-    pub(crate) fn held(&self, multihash: Multihash, block_refs: &BlockRefs) -> Result<Vec<DagNodeId>, RowError> {
+    pub(crate) fn held(&self, multihash: Multihash, block_refs: &BlockRefs) -> Result<Vec<DagNodeId>, ReadRowError> {
         let mut held = Vec::new();
         for &codec in [Codec::RAW].iter().chain(&block_refs.linked) {
             let dag_node = DagNodeId { multihash, codec };
@@ -73,10 +73,10 @@ impl<'a> SharesView<'a> {
         Ok(held)
     }
 
-    /// At most `far_max` of the separately stored referrers, followed by those inside the `SharedHold`, the newest
+    /// At most `far_max` of the separately stored referrers, followed by those inside the `DagNodeHoldRecord`, the newest
     /// last.
-    pub(crate) fn referrers(&self, dag_node: &DagNodeId, far_max: usize) -> Result<Vec<Referrer>, RowError> {
-        let SharedHold { near, far, .. } = self.share(dag_node)?;
+    pub(crate) fn referrers(&self, dag_node: &DagNodeId, far_max: usize) -> Result<Vec<DagNodeReferrer>, ReadRowError> {
+        let DagNodeHoldRecord { near, far, .. } = self.share(dag_node)?;
         let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
         if limit == 0 {
             return Ok(near);
@@ -85,7 +85,7 @@ impl<'a> SharesView<'a> {
         let pairs = scan(self.view, &first, &after_prefix(first.clone()), limit)?;
         self.charge(pairs.len());
         let far = pairs.iter().map(|(key, _)| decode(key.get(first.len()..).unwrap_or_default()));
-        far.chain(near.into_iter().map(Ok)).collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
+        far.chain(near.into_iter().map(Ok)).collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 
     /// All referrers of a DAG node; `None` if the [reads](Self::reads) reach `reads_max`.
@@ -93,13 +93,13 @@ impl<'a> SharesView<'a> {
         &self,
         dag_node: &DagNodeId,
         reads_max: usize,
-    ) -> Result<Option<Vec<Referrer>>, RowError> {
+    ) -> Result<Option<Vec<DagNodeReferrer>>, ReadRowError> {
         let referrers = self.referrers(dag_node, reads_max.saturating_sub(self.reads()))?;
         Ok((self.reads() < reads_max).then_some(referrers))
     }
 
-    pub(crate) fn has_referrer(&self, dag_node: &DagNodeId, referrer: Referrer) -> Result<bool, RowError> {
-        let SharedHold { near, far, .. } = self.share(dag_node)?;
+    pub(crate) fn has_referrer(&self, dag_node: &DagNodeId, referrer: DagNodeReferrer) -> Result<bool, ReadRowError> {
+        let DagNodeHoldRecord { near, far, .. } = self.share(dag_node)?;
         Ok(near.contains(&referrer)
             || (far > 0 && record_in::<()>(self.view, &referrer.key(self.keys, dag_node))?.is_some()))
     }

@@ -9,7 +9,7 @@ use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
 
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 
 /// The records of one kind that were read or changed, in order of first use: the hasher's seed affects no result.
 pub(crate) struct RecordCache<K, V>(RefCell<CachedRecords<K, V>>);
@@ -31,8 +31,8 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     pub(crate) fn get(
         &self,
         key: &K,
-        read: impl FnOnce() -> Result<Option<V>, RowError>,
-    ) -> Result<Option<V>, RowError> {
+        read: impl FnOnce() -> Result<Option<V>, ReadRowError>,
+    ) -> Result<Option<V>, ReadRowError> {
         Ok(Self::load(&mut self.0.borrow_mut(), key, read)?.value.clone())
     }
 
@@ -40,8 +40,8 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     pub(crate) fn get_mut(
         &mut self,
         key: &K,
-        read: impl FnOnce() -> Result<Option<V>, RowError>,
-    ) -> Result<&mut CachedRecord<V>, RowError> {
+        read: impl FnOnce() -> Result<Option<V>, ReadRowError>,
+    ) -> Result<&mut CachedRecord<V>, ReadRowError> {
         Self::load(self.0.get_mut(), key, read)
     }
 
@@ -51,7 +51,11 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     }
 
     /// Reads the uncached records among `keys` together and in key order, which costs less than one by one.
-    pub(crate) fn look_ahead(&mut self, mut keys: Vec<K>, read: impl FnOnce(&[K]) -> Result<Vec<Option<V>>, RowError>) {
+    pub(crate) fn look_ahead(
+        &mut self,
+        mut keys: Vec<K>,
+        read: impl FnOnce(&[K]) -> Result<Vec<Option<V>>, ReadRowError>,
+    ) {
         let records = self.0.get_mut();
         keys.retain(|key| !records.contains_key(key));
         if keys.len() < LOOKED_AHEAD_MIN {
@@ -111,8 +115,8 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     fn load<'a>(
         records: &'a mut CachedRecords<K, V>,
         key: &K,
-        read: impl FnOnce() -> Result<Option<V>, RowError>,
-    ) -> Result<&'a mut CachedRecord<V>, RowError> {
+        read: impl FnOnce() -> Result<Option<V>, ReadRowError>,
+    ) -> Result<&'a mut CachedRecord<V>, ReadRowError> {
         Ok(match records.entry(*key) {
             Entry::Occupied(cached) => cached.into_mut(),
             Entry::Vacant(vacant) => vacant.insert(CachedRecord { value: read()?, is_changed: false }),

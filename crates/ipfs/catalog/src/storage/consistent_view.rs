@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{LinkLookup, MissingPart};
+use crate::dag::walk::{LinkLookup, MissingDagNodePart};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::{KeySpace, RecordKind};
@@ -19,7 +19,7 @@ use blockraft_table::table::{KeyRange, Pair, ReadError, View};
 /// Why a row could not be read.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum RowError {
+pub enum ReadRowError {
     /// A row is damaged.
     #[error("the catalog record of block {multihash} is damaged")]
     Row {
@@ -79,10 +79,10 @@ pub enum RowError {
 }
 
 /// The state in `view`, if one exists yet, and the keys of its rows.
-pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<StateRecord>, KeySpace), RowError> {
-    let record = view.get(&group.state()).map_err(|source| RowError::Table { source })?;
+pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<StateRecord>, KeySpace), ReadRowError> {
+    let record = view.get(&group.state()).map_err(|source| ReadRowError::Table { source })?;
     let record = record.map(|record| StateRecord::decode(&record)).transpose();
-    let record = record.map_err(|source| RowError::State { source })?;
+    let record = record.map_err(|source| ReadRowError::State { source })?;
     Ok((record, group.in_slot(record.map_or(StorageSlot::First, |record| record.slot))))
 }
 
@@ -92,20 +92,24 @@ pub(crate) fn rows_in(
     keys: KeySpace,
     after: Option<Multihash>,
     limit: usize,
-) -> Result<Vec<(Multihash, BlockRecord)>, RowError> {
+) -> Result<Vec<(Multihash, BlockRecord)>, ReadRowError> {
     let first = after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
     let range = KeyRange { first: &first, end: &keys.end(RecordKind::Rows) };
-    let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
+    let pairs = view.scan(range, limit).map_err(|source| ReadRowError::Table { source })?;
     let row = |(key, record): Pair| {
-        let multihash = keys.multihash(RecordKind::Rows, &key).map_err(|source| RowError::Key { source })?;
-        let row = BlockRecord::decode(&record).map_err(|source| RowError::Row { multihash, source })?;
+        let multihash = keys.multihash(RecordKind::Rows, &key).map_err(|source| ReadRowError::Key { source })?;
+        let row = BlockRecord::decode(&record).map_err(|source| ReadRowError::Row { multihash, source })?;
         Ok((multihash, row))
     };
     pairs.into_iter().map(row).collect()
 }
 
-pub(crate) fn row_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
-    let record = view.get(&keys.row(multihash)).map_err(|source| RowError::Table { source })?;
+pub(crate) fn row_in(
+    view: &dyn View,
+    keys: KeySpace,
+    multihash: &Multihash,
+) -> Result<Option<BlockRecord>, ReadRowError> {
+    let record = view.get(&keys.row(multihash)).map_err(|source| ReadRowError::Table { source })?;
     decode_row(multihash, record)
 }
 
@@ -114,13 +118,13 @@ pub(crate) fn rows_of(
     view: &dyn View,
     keys: KeySpace,
     multihashes: &[Multihash],
-) -> Result<Vec<Option<BlockRecord>>, RowError> {
+) -> Result<Vec<Option<BlockRecord>>, ReadRowError> {
     // Most reads ask for one block, and the lists below would only cost them allocations.
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
     }
     let keys = keys.rows(multihashes);
-    let records = view.get_many(&keys.as_slices()).map_err(|source| RowError::Table { source })?;
+    let records = view.get_many(&keys.as_slices()).map_err(|source| ReadRowError::Table { source })?;
     let mut rows = Vec::with_capacity(records.len());
     for (multihash, record) in multihashes.iter().zip(records) {
         rows.push(decode_row(multihash, record)?);
@@ -128,9 +132,9 @@ pub(crate) fn rows_of(
     Ok(rows)
 }
 
-fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<BlockRecord>, RowError> {
+fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<BlockRecord>, ReadRowError> {
     let row = record.map(|record| BlockRecord::decode(&record)).transpose();
-    row.map_err(|source| RowError::Row { multihash: *multihash, source })
+    row.map_err(|source| ReadRowError::Row { multihash: *multihash, source })
 }
 
 /// At most `limit` `BlockRefs` records of blocks after `after`, up to `last` if given.
@@ -140,16 +144,16 @@ pub(crate) fn scan_block_refs<'a>(
     after: Option<Multihash>,
     last: impl Into<Option<&'a Multihash>>,
     limit: usize,
-) -> Result<Vec<(Multihash, BlockRefs)>, RowError> {
+) -> Result<Vec<(Multihash, BlockRefs)>, ReadRowError> {
     let first =
         after.map_or_else(|| keys.first(RecordKind::BlockRefs), |after| keys.behind(RecordKind::BlockRefs, &after));
     let end =
         last.into().map_or_else(|| keys.end(RecordKind::BlockRefs), |last| keys.behind(RecordKind::BlockRefs, last));
     let range = KeyRange { first: &first, end: &end };
-    let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
+    let pairs = view.scan(range, limit).map_err(|source| ReadRowError::Table { source })?;
     let block_refs = |(key, record): Pair| {
-        let multihash = keys.multihash(RecordKind::BlockRefs, &key).map_err(|source| RowError::Key { source })?;
-        let block_refs = BlockRefs::decode(&record).map_err(|source| RowError::BlockRefs { multihash, source })?;
+        let multihash = keys.multihash(RecordKind::BlockRefs, &key).map_err(|source| ReadRowError::Key { source })?;
+        let block_refs = BlockRefs::decode(&record).map_err(|source| ReadRowError::BlockRefs { multihash, source })?;
         Ok((multihash, block_refs))
     };
     pairs.into_iter().map(block_refs).collect()
@@ -159,17 +163,21 @@ pub(crate) fn block_refs_in(
     view: &dyn View,
     keys: KeySpace,
     multihash: &Multihash,
-) -> Result<Option<BlockRefs>, RowError> {
-    let record = view.get(&keys.block_refs(multihash)).map_err(|source| RowError::Table { source })?;
+) -> Result<Option<BlockRefs>, ReadRowError> {
+    let record = view.get(&keys.block_refs(multihash)).map_err(|source| ReadRowError::Table { source })?;
     let block_refs = record.map(|record| BlockRefs::decode(&record)).transpose();
-    block_refs.map_err(|source| RowError::BlockRefs { multihash: *multihash, source })
+    block_refs.map_err(|source| ReadRowError::BlockRefs { multihash: *multihash, source })
 }
 
 /// The recorded links of a DAG node.
-pub(crate) fn links_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
-    let record = view.get(&keys.links(dag_node)).map_err(|source| RowError::Table { source })?;
+pub(crate) fn links_in(
+    view: &dyn View,
+    keys: KeySpace,
+    dag_node: &DagNodeId,
+) -> Result<Option<DagLinks>, ReadRowError> {
+    let record = view.get(&keys.links(dag_node)).map_err(|source| ReadRowError::Table { source })?;
     let links = record.map(|record| DagLinks::decode(&record)).transpose();
-    links.map_err(|source| RowError::BlockRefs { multihash: dag_node.multihash, source })
+    links.map_err(|source| ReadRowError::BlockRefs { multihash: dag_node.multihash, source })
 }
 
 /// As [`block_refs_in`], for each block.
@@ -177,9 +185,9 @@ pub(crate) fn block_refs_of(
     view: &dyn View,
     keys: KeySpace,
     multihashes: &[Multihash],
-) -> Result<Vec<Option<BlockRefs>>, RowError> {
+) -> Result<Vec<Option<BlockRefs>>, ReadRowError> {
     let decode = |&multihash: &_, record: &_| {
-        BlockRefs::decode(record).map_err(|source| RowError::BlockRefs { multihash, source })
+        BlockRefs::decode(record).map_err(|source| ReadRowError::BlockRefs { multihash, source })
     };
     records_of(view, multihashes, |multihash| keys.block_refs(multihash), decode)
 }
@@ -189,9 +197,9 @@ pub(crate) fn links_of(
     view: &dyn View,
     keys: KeySpace,
     dag_nodes: &[DagNodeId],
-) -> Result<Vec<Option<DagLinks>>, RowError> {
+) -> Result<Vec<Option<DagLinks>>, ReadRowError> {
     let decode = |&DagNodeId { multihash, .. }: &_, record: &_| {
-        DagLinks::decode(record).map_err(|source| RowError::BlockRefs { multihash, source })
+        DagLinks::decode(record).map_err(|source| ReadRowError::BlockRefs { multihash, source })
     };
     records_of(view, dag_nodes, |dag_node| keys.links(dag_node), decode)
 }
@@ -201,41 +209,45 @@ pub(crate) fn records_of<N, R>(
     view: &dyn View,
     names: &[N],
     key_of: impl Fn(&N) -> Vec<u8>,
-    decode: impl Fn(&N, &[u8]) -> Result<R, RowError>,
-) -> Result<Vec<Option<R>>, RowError> {
+    decode: impl Fn(&N, &[u8]) -> Result<R, ReadRowError>,
+) -> Result<Vec<Option<R>>, ReadRowError> {
     let keys: Vec<_> = names.iter().map(key_of).collect();
     let keys: Vec<_> = keys.iter().map(Vec::as_slice).collect();
-    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+    let records = view.get_many(&keys).map_err(|source| ReadRowError::Table { source })?;
     names.iter().zip(records).map(|(name, record)| record.map(|record| decode(name, &record)).transpose()).collect()
 }
 
 /// The links of a DAG node, or the missing part.
-pub(crate) fn link_lookup_in(view: &dyn View, keys: KeySpace, dag_node: &DagNodeId) -> Result<LinkLookup, RowError> {
+pub(crate) fn link_lookup_in(
+    view: &dyn View,
+    keys: KeySpace,
+    dag_node: &DagNodeId,
+) -> Result<LinkLookup, ReadRowError> {
     if row_in(view, keys, &dag_node.multihash)?.is_none() {
-        return Ok(LinkLookup::Lacks(MissingPart::Block));
+        return Ok(LinkLookup::Lacks(MissingDagNodePart::Block));
     }
     if dag_node.is_raw() {
         return Ok(LinkLookup::Known(DagLinks::default()));
     }
-    Ok(links_in(view, keys, dag_node)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+    Ok(links_in(view, keys, dag_node)?.map_or(LinkLookup::Lacks(MissingDagNodePart::Links), LinkLookup::Known))
 }
 
-pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
-    view.scan(KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
+pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, ReadRowError> {
+    view.scan(KeyRange { first, end }, limit).map_err(|source| ReadRowError::Table { source })
 }
 
-pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
-    let record = view.get(key).map_err(|source| RowError::Table { source })?;
-    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, ReadRowError> {
+    let record = view.get(key).map_err(|source| ReadRowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
 }
 
 /// As [`record_in`], for a record of the bucket.
-pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
-    let record = view.get(key).map_err(|source| RowError::Table { source })?;
-    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
+pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, ReadRowError> {
+    let record = view.get(key).map_err(|source| ReadRowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Bucket { source })
 }
 
-pub(crate) fn pin_in(view: &dyn View, keys: KeySpace, id: &PinId) -> Result<Option<GradualPin>, RowError> {
-    let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
-    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+pub(crate) fn pin_in(view: &dyn View, keys: KeySpace, id: &PinId) -> Result<Option<GradualPin>, ReadRowError> {
+    let record = view.get(&keys.pin(id)).map_err(|source| ReadRowError::Table { source })?;
+    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
 }

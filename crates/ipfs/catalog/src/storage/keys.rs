@@ -37,7 +37,7 @@ use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
 use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{FrontierPart, GradualPin};
+use crate::pins::gradual_pin::{GradualPin, PinFrontierPart};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
@@ -239,17 +239,17 @@ impl KeySpace {
     }
 
     /// The key prefix of one part of a pin's frontier.
-    pub(crate) fn frontier_of(self, id: &PinId, part: FrontierPart) -> Vec<u8> {
+    pub(crate) fn frontier_of(self, id: &PinId, part: PinFrontierPart) -> Vec<u8> {
         let mut key = self.of_command(RecordKind::Frontiers, id.opened, id.number);
         key.push(match part {
-            FrontierPart::Ahead => 0,
-            FrontierPart::Lacking => 1,
-            FrontierPart::Visited => 2,
+            PinFrontierPart::Ahead => 0,
+            PinFrontierPart::Lacking => 1,
+            PinFrontierPart::Visited => 2,
         });
         key
     }
 
-    pub(crate) fn frontier(self, id: &PinId, part: FrontierPart, dag_node: &DagNodeId) -> Vec<u8> {
+    pub(crate) fn frontier(self, id: &PinId, part: PinFrontierPart, dag_node: &DagNodeId) -> Vec<u8> {
         let mut key = self.frontier_of(id, part);
         key.extend_from_slice(dag_node.multihash.as_bytes());
         key.extend_from_slice(&dag_node.codec.0.to_be_bytes());
@@ -259,7 +259,7 @@ impl KeySpace {
     pub(crate) fn frontier_dag_node(
         self,
         id: &PinId,
-        part: FrontierPart,
+        part: PinFrontierPart,
         key: &[u8],
     ) -> Result<DagNodeId, DecodeRecordError> {
         let dag_node = key.strip_prefix(self.frontier_of(id, part).as_slice()).ok_or(DecodeRecordError::Pin)?;

@@ -2,20 +2,20 @@
 
 use blockraft_blocks::Multihash;
 
-use crate::storage::consistent_view::{RowError, rows_of};
+use crate::storage::consistent_view::{ReadRowError, rows_of};
 use crate::storage::keys::KeySpace;
 use crate::storage::row::StorageSlot;
 use blockraft_table::table::View;
 
 /// The multihashes in a catalog's rows at one moment, unaffected by later entries.
 ///
-/// While a `RowNames` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
-pub struct RowNames<'a> {
+/// While a `CatalogMultihashView` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
+pub struct CatalogMultihashView<'a> {
     view: Box<dyn View + 'a>,
     group: KeySpace,
 }
 
-impl<'a> RowNames<'a> {
+impl<'a> CatalogMultihashView<'a> {
     pub(crate) const fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Self {
         Self { view, group }
     }
@@ -25,7 +25,7 @@ impl<'a> RowNames<'a> {
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.
-    pub fn include_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, RowError> {
+    pub fn include_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, ReadRowError> {
         let rows = |slot, names: &[Multihash]| rows_of(self.view.as_ref(), self.group.in_slot(slot), names);
         let first = rows(StorageSlot::First, multihashes)?;
         let rest = multihashes.iter().zip(&first).filter(|(_, row)| row.is_none()).map(|(name, _)| *name);
@@ -34,8 +34,8 @@ impl<'a> RowNames<'a> {
     }
 }
 
-impl core::fmt::Debug for RowNames<'_> {
+impl core::fmt::Debug for CatalogMultihashView<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("RowNames").finish_non_exhaustive()
+        f.debug_struct("CatalogMultihashView").finish_non_exhaustive()
     }
 }

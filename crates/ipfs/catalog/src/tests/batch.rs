@@ -8,12 +8,12 @@ use proptest::prelude::*;
 
 use super::history::{dag_node, delete, in_session, name, put, put_inline};
 use crate::commands::batch::{
-    BATCH_BYTES_MAX, BatchBuilder, BatchLimits, COMMANDS_MAX, DecodeBatchError, INLINE_BYTES_MAX, PushError, WALKS_MAX,
-    decode, encode,
+    BATCH_BYTES_MAX, BatchBuilder, BatchLimits, BatchPushError, COMMANDS_MAX, DecodeBatchError, INLINE_BYTES_MAX,
+    WALKS_MAX, decode, encode,
 };
 use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, Request};
-use crate::dag::links::{DagLinks, LINKS_BYTES_MAX, LINKS_MAX, LinksError};
+use crate::dag::links::{DagLinks, LINKS_BYTES_MAX, LINKS_MAX, TooManyLinksError};
 use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =
@@ -31,7 +31,7 @@ fn a_batch_holds_so_many_commands_and_no_more() {
         let body = encode(vec![delete(1); count], BatchLimits::default()).unwrap();
         assert_eq!(decode(&body).unwrap(), vec![Request::from(delete(1)); count]);
     }
-    assert_eq!(encode(vec![delete(1); COMMANDS_MAX + 1], FORMAT), Err(PushError::Full));
+    assert_eq!(encode(vec![delete(1); COMMANDS_MAX + 1], FORMAT), Err(BatchPushError::Full));
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_command_that_is_alone_larger_than_a_batch_goes_alone() {
     let limits = BatchLimits { batch_bytes_max: 10, ..BatchLimits::default() };
     let mut builder = BatchBuilder::new(limits);
     builder.push(put(1)).unwrap();
-    assert_eq!(builder.push(put(2)), Err(PushError::Full));
+    assert_eq!(builder.push(put(2)), Err(BatchPushError::Full));
     assert_eq!(decode(&builder.finish()).unwrap(), [put(1).into()]);
 }
 
@@ -63,19 +63,19 @@ fn a_block_rides_in_the_log_up_to_the_makers_limit_and_the_formats() {
     for bytes in [4095, 4096] {
         encode([inline_of(bytes)], limits).unwrap();
     }
-    let refusal = PushError::InlineTooLong { bytes: 4097, bytes_max: 4096 };
+    let refusal = BatchPushError::InlineTooLong { bytes: 4097, bytes_max: 4096 };
     assert_eq!(encode([inline_of(4097)], limits), Err(refusal));
     let body = encode([inline_of(INLINE_BYTES_MAX)], FORMAT).unwrap();
     assert_eq!(decode(&body).unwrap(), [inline_of(INLINE_BYTES_MAX).into()]);
-    assert!(matches!(encode([inline_of(INLINE_BYTES_MAX + 1)], FORMAT), Err(PushError::InlineTooLong { .. })));
+    assert!(matches!(encode([inline_of(INLINE_BYTES_MAX + 1)], FORMAT), Err(BatchPushError::InlineTooLong { .. })));
 }
 
 #[test]
 fn a_put_that_contradicts_itself_is_not_written() {
     let put = |length, inline| encode([Command::Put { multihash: name(1), length, inline }], FORMAT);
-    let refusal = PushError::LengthMismatch { length: 4, inline_bytes: 5 };
+    let refusal = BatchPushError::LengthMismatch { length: 4, inline_bytes: 5 };
     assert_eq!(put(4, Some(Bytes::from_static(b"bytes"))), Err(refusal));
-    assert_eq!(put(BLOCK_BYTES_MAX + 1, None), Err(PushError::BlockTooLong { length: BLOCK_BYTES_MAX + 1 }));
+    assert_eq!(put(BLOCK_BYTES_MAX + 1, None), Err(BatchPushError::BlockTooLong { length: BLOCK_BYTES_MAX + 1 }));
     assert!(put(BLOCK_BYTES_MAX, None).is_ok());
 }
 
@@ -105,8 +105,8 @@ fn a_batch_sets_so_many_recursive_pins_and_no_more() {
         builder.push(direct(block)).unwrap();
     }
     let unpin = Command::Unpin { root: dag_node(1, Codec::DAG_PB), mode: PinMode::Recursive };
-    assert_eq!(builder.push(recursive(99)), Err(PushError::Full));
-    assert_eq!(builder.push(unpin), Err(PushError::Full));
+    assert_eq!(builder.push(recursive(99)), Err(BatchPushError::Full));
+    assert_eq!(builder.push(unpin), Err(BatchPushError::Full));
     let body = builder.finish();
     assert_eq!(decode(&body).unwrap().len(), 2 * WALKS_MAX);
     // Append one more recursive pin.
@@ -124,7 +124,7 @@ fn a_block_has_so_many_links_and_no_more() {
     let body = encode([command.clone()], BatchLimits::default()).unwrap();
     assert!(body.len() <= LINKS_BYTES_MAX + 100);
     assert_eq!(decode(&body).unwrap(), [command.into()]);
-    assert_eq!(DagLinks::new(links(LINKS_MAX as u64 + 1, 1)), Err(LinksError::TooMany));
+    assert_eq!(DagLinks::new(links(LINKS_MAX as u64 + 1, 1)), Err(TooManyLinksError::TooMany));
     let twice = links(LINKS_MAX as u64, 1).chain(links(LINKS_MAX as u64, 1));
     assert_eq!(DagLinks::new(twice), Ok(most), "each counts once, and the first one's place is kept");
 
@@ -136,7 +136,7 @@ fn a_block_has_so_many_links_and_no_more() {
     });
     let fitting = fitting.take_while(|bytes| *bytes <= LINKS_BYTES_MAX).count() as u64;
     assert!(DagLinks::new(links(fitting, u64::MAX)).is_ok());
-    assert_eq!(DagLinks::new(links(fitting + 1, u64::MAX)), Err(LinksError::TooLong));
+    assert_eq!(DagLinks::new(links(fitting + 1, u64::MAX)), Err(TooManyLinksError::TooLong));
 }
 
 #[test]

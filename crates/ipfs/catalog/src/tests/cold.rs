@@ -13,10 +13,10 @@ use crate::commands::dag_command::{DagCommand, Request};
 use crate::commands::names::Names;
 use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::pins::label::Label;
-use crate::tiering::ColdChange::{self, *};
+use crate::tiering::TieringChange::{self, *};
 use crate::tiering::{
-    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ColdCommand, CommandPosition, Epoch, Report, TierLocation,
-    is_left_in_bucket, is_safe_in_bucket,
+    BackfillProgress, BlockOffsets, BlockTotals, BucketTier, ClusterHistoryEpoch, CommandPosition, Report,
+    TierLocation, TieringCommand, is_left_in_bucket, is_safe_in_bucket,
 };
 use crate::transfer::dump::DumpPage;
 use crate::transfer::snapshot::SnapshotImportError;
@@ -27,15 +27,15 @@ struct Bench {
     log: Log,
 }
 
-pub(super) fn cold(change: ColdChange) -> DagCommand {
-    DagCommand::Cold(ColdCommand { tier: 7, change })
+pub(super) fn cold(change: TieringChange) -> DagCommand {
+    DagCommand::Cold(TieringCommand { tier: 7, change })
 }
 
 pub(super) fn offsets(blocks: &[u64]) -> BlockOffsets {
     blocks.iter().map(|block| (name(*block), 1_000 * *block as u32)).collect::<Vec<_>>().try_into().unwrap()
 }
 
-pub(super) fn reserve(blocks: &[u64], seen: CommandPosition) -> ColdChange {
+pub(super) fn reserve(blocks: &[u64], seen: CommandPosition) -> TieringChange {
     let written = BlockTotals { blocks: blocks.len() as u64, bytes: blocks.iter().map(|block| 100 + block).sum() };
     Reserve { nonce: 9, length: 5_000, written, seen, time: 300 }
 }
@@ -57,7 +57,7 @@ impl Bench {
         self.catalog.apply_one(&self.log.commands(commands)).unwrap();
     }
 
-    fn try_to(&mut self, change: ColdChange) -> Option<CommandPosition> {
+    fn try_to(&mut self, change: TieringChange) -> Option<CommandPosition> {
         match self.catalog.apply(&[self.log.commands([cold(change)])], |_| None).unwrap()[0].outcomes[..] {
             [AnyOutcome::Dag(DagOutcome::ColdDone { stamp })] => Some(stamp),
             ref outcomes => {
@@ -68,12 +68,12 @@ impl Bench {
     }
 
     #[track_caller]
-    fn done(&mut self, change: ColdChange) -> CommandPosition {
+    fn done(&mut self, change: TieringChange) -> CommandPosition {
         self.try_to(change).expect("the command is carried out")
     }
 
     #[track_caller]
-    fn refused(&mut self, change: ColdChange) {
+    fn refused(&mut self, change: TieringChange) {
         assert_eq!(self.try_to(change), None);
     }
 
@@ -108,11 +108,23 @@ impl Bench {
 fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adoption() {
     let mut bench = Bench::new();
     let label = Label::new("f").unwrap();
-    let take = TakeOver { folder: label.clone(), holder: label, epoch: Epoch(5), former: vec![Epoch(0)], time: 900 };
+    let take = TakeOver {
+        folder: label.clone(),
+        holder: label,
+        epoch: ClusterHistoryEpoch(5),
+        former: vec![ClusterHistoryEpoch(0)],
+        time: 900,
+    };
     bench.done(take.clone());
     let written = BlockTotals { blocks: 1, bytes: 101 };
-    let inherit =
-        |id| Inherit { id: CommandPosition(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
+    let inherit = |id| Inherit {
+        id: CommandPosition(id),
+        epoch: ClusterHistoryEpoch(0),
+        nonce: 9,
+        length: 5_000,
+        written,
+        time: 300,
+    };
     bench.done(inherit(1));
     for change in [inherit(0), inherit(1), inherit(u64::MAX), take, WantPurge] {
         bench.refused(change);
@@ -247,16 +259,16 @@ fn a_forced_recovery_begins_an_epoch_and_stops_evictions_until_a_survey() {
     bench.pack(&[1]);
     let members = || EntryKind::Membership(Box::default());
     bench.catalog.apply_one(&bench.log.entry(members(), Bytes::new())).unwrap();
-    assert!(bench.tier().owns(Epoch(0)), "a leader's change of members is no recovery");
+    assert!(bench.tier().owns(ClusterHistoryEpoch(0)), "a leader's change of members is no recovery");
     bench.log.position.term.0 += 1;
     bench.catalog.apply_one(&bench.log.entry(members(), Bytes::new())).unwrap();
-    assert!(!bench.tier().owns(Epoch(0)) && bench.needed(1).is_none());
-    bench.refused(Surveyed(Epoch(0)));
+    assert!(!bench.tier().owns(ClusterHistoryEpoch(0)) && bench.needed(1).is_none());
+    bench.refused(Surveyed(ClusterHistoryEpoch(0)));
     bench.refused(WantPurge);
     bench.done(Surveyed(bench.tier().epoch));
     assert_eq!(bench.needed(1), None, "the other history may remove the pack");
     bench.done(Adopt);
-    assert!(bench.tier().owns(Epoch(0)) && bench.needed(1).is_some());
+    assert!(bench.tier().owns(ClusterHistoryEpoch(0)) && bench.needed(1).is_some());
 }
 
 #[test]
@@ -342,7 +354,7 @@ fn commands_and_records_are_read_and_written_as_ever() {
         ForgetCheckpoint(stamp),
         WantPurge,
         EndPurge(stamp),
-        Surveyed(Epoch(5)),
+        Surveyed(ClusterHistoryEpoch(5)),
         Adopt,
     ]
     .map(cold);

@@ -13,7 +13,7 @@ use crate::catalog::Catalog;
 use crate::commands::dag_command::Request;
 use crate::commands::names::Names;
 use crate::pins::label::Label;
-use crate::tiering::ColdChange::*;
+use crate::tiering::TieringChange::*;
 use crate::tiering::{BackfillProgress, BlockTotals, BucketTier, CommandPosition, PackRecord, PackState, TieredBlock};
 
 /// The entries for the choices, which refer to the state that `catalog` reaches.

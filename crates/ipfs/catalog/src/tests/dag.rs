@@ -17,7 +17,7 @@ use crate::commands::command::Command;
 use crate::dag::block_refs::BlockRefs;
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{MissingDagNode, MissingPart};
+use crate::dag::walk::{MissingDagNode, MissingDagNodePart};
 use crate::outcomes::applied::PayloadChange;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
@@ -258,11 +258,12 @@ fn what_is_missing_is_named_nearest_to_the_root_first() {
     let mut log = Log::new();
     let reach = |catalog: &crate::Catalog<MemoryTable>, limit| catalog.reader().reach(node(1), limit).unwrap();
     let missing = |missing: &[MissingDagNode]| DagCompleteness::Incomplete { missing: missing.to_vec() };
-    let no_block = |dag_node| MissingDagNode { dag_node, lack: MissingPart::Block };
+    let no_block = |dag_node| MissingDagNode { dag_node, lack: MissingDagNodePart::Block };
     assert_eq!(reach(&catalog, 9).value, missing(&[no_block(node(1))]));
     let dag = [link(node(1), [node(2), leaf(3), node(4)]), link(node(2), [leaf(5)])];
     catalog.apply_one(&log.commands([put(1), put(2), put(4)].into_iter().chain(dag))).unwrap();
-    let all = [no_block(leaf(3)), MissingDagNode { dag_node: node(4), lack: MissingPart::Links }, no_block(leaf(5))];
+    let all =
+        [no_block(leaf(3)), MissingDagNode { dag_node: node(4), lack: MissingDagNodePart::Links }, no_block(leaf(5))];
     assert_eq!((reach(&catalog, 9).value, reach(&catalog, 9).position.index), (missing(&all), LogIndex(1)));
     assert_eq!(reach(&catalog, 2).value, missing(&all[..2]));
     assert_eq!(reach(&catalog, 0).value, missing(&all[..1]));

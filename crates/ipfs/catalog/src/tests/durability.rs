@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::history::{Log, apply_all, choices, history, image, open, put};
 use crate::outcomes::applied::ApplyError;
 use crate::storage::flusher::CatalogFlushError;
-use blockraft_table::memory::{Fault, MemoryTable};
+use blockraft_table::memory::{FailingTableOperation, MemoryTable};
 
 #[test]
 fn a_flush_covers_what_was_applied_before_it_and_no_more() {
@@ -43,7 +43,7 @@ fn a_failed_write_stops_the_catalog_for_good() {
     let mut catalog = open(&table);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     let before = image(&catalog);
-    table.inject(Fault::Write);
+    table.inject(FailingTableOperation::Write);
     let second = log.commands([put(2)]);
     let third = log.commands([put(3)]);
     let refusal = catalog.apply(&[second.clone(), third], |_| None).unwrap_err();
@@ -60,7 +60,7 @@ fn a_failed_flush_is_never_tried_again_and_stops_applying() {
     let mut log = Log::new();
     let mut catalog = open(&table);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
-    table.inject(Fault::Flush);
+    table.inject(FailingTableOperation::Flush);
     let flusher = catalog.flusher();
     assert!(matches!(flusher.flush(), Err(CatalogFlushError::Failed { .. })));
     assert!(matches!(flusher.clone().flush(), Err(CatalogFlushError::Stopped)));
@@ -74,7 +74,7 @@ fn a_failed_read_applies_nothing_and_may_be_repeated() {
     let mut log = Log::new();
     let mut catalog = open(&table);
     let entry = log.commands([put(1)]);
-    table.inject(Fault::Read);
+    table.inject(FailingTableOperation::Read);
     assert!(matches!(catalog.apply_one(&entry), Err(ApplyError::Row { .. })));
     assert_eq!(catalog.state().position, Position::ZERO);
     catalog.apply_one(&entry).unwrap();

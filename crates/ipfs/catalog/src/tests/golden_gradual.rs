@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_types::{ImportId, LogIndex, RequestId, Sequence, SessionId};
+use blockraft_types::{ImportId, LogIndex, RequestId, SessionId, SessionSequenceNumber};
 
 use super::golden::{check_batch, hex, lines, with_newest_state};
 use super::gradual::{carry_out, leaf, link, node, pin_id};
@@ -38,7 +38,8 @@ fn commands() -> [DagCommand; 5] {
 #[test]
 fn a_batch_of_version_4_is_read_and_written_as_ever() {
     let session = SessionId { opened: LogIndex(300), number: 0 };
-    let request_id = Some(RequestId { session, sequence: Sequence(7), first_unanswered: Sequence(2) });
+    let request_id =
+        Some(RequestId { session, sequence: SessionSequenceNumber(7), first_unanswered: SessionSequenceNumber(2) });
     let last = Request { request_id, command: AnyCommand::Dag(DagCommand::AdvancePin { pin: pin_id(2, 0) }) };
     let requests: Vec<Request> = commands().map(Request::from).into_iter().chain([put(1).into(), last]).collect();
     check_batch(include_str!("golden/batch.v4.hex"), &requests);

@@ -1,7 +1,7 @@
 //! The rules of gradual pins.
 
 use blockraft_blocks::Codec;
-use blockraft_types::{Entry, LogIndex, RequestId, Sequence, SessionId};
+use blockraft_types::{Entry, LogIndex, RequestId, SessionId, SessionSequenceNumber};
 
 use super::history::{Log, dag_node, delete, name, open, put};
 use crate::catalog::Catalog;
@@ -9,13 +9,13 @@ use crate::commands::command::Command;
 use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
-use crate::dag::walk::{MissingDagNode, MissingPart};
+use crate::dag::walk::{MissingDagNode, MissingDagNodePart};
 use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use crate::pins::pin_changes::CHANGES_MAX;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_reader::ListedPin;
@@ -73,7 +73,7 @@ pub(super) fn settle<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, pin: Pin
 
 fn step_by_step() -> (Catalog<MemoryTable>, Log) {
     let mut catalog = open(&MemoryTable::new());
-    catalog.limit_steps(StepLimits { dag_nodes_max: 1, links_max: 1 });
+    catalog.limit_steps(PinStepLimits { dag_nodes_max: 1, links_max: 1 });
     (catalog, Log::new())
 }
 
@@ -150,13 +150,13 @@ fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
         }
     }
     let mut expected: Vec<MissingDagNode> =
-        (3..20).map(|block| MissingDagNode { dag_node: leaf(block), lack: MissingPart::Block }).collect();
+        (3..20).map(|block| MissingDagNode { dag_node: leaf(block), lack: MissingDagNodePart::Block }).collect();
     expected.sort();
     assert_eq!(lacking, expected);
 
     catalog.apply_one(&log.commands((3..20).filter(|block| *block != 11).map(put))).unwrap();
     let still = catalog.reader().lacking(&pin, None, 100).unwrap().value.items;
-    assert_eq!(still, [MissingDagNode { dag_node: leaf(11), lack: MissingPart::Block }]);
+    assert_eq!(still, [MissingDagNode { dag_node: leaf(11), lack: MissingDagNodePart::Block }]);
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }), "each time");
     catalog.apply_one(&log.commands([put(11)])).unwrap();
@@ -173,10 +173,10 @@ fn a_pin_waits_for_links_too() {
         missing.into_iter().map(|missing| missing.lack).collect::<Vec<_>>()
     };
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
-    assert_eq!(missing_part(&catalog), [MissingPart::Block]);
+    assert_eq!(missing_part(&catalog), [MissingDagNodePart::Block]);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
-    assert_eq!(missing_part(&catalog), [MissingPart::Links]);
+    assert_eq!(missing_part(&catalog), [MissingDagNodePart::Links]);
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted, "a wanted block isn't held");
     catalog.apply_one(&log.commands([put(1), link(node(1), [])])).unwrap();
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
@@ -193,7 +193,7 @@ fn the_missing_parts_are_listed_without_decoding_links() {
     catalog.apply_one(&log.commands([put(1), link(dag_node(1, Codec::DAG_CBOR), [])])).unwrap();
     assert_eq!(
         catalog.reader().lacking_next(&pin).unwrap().value,
-        [MissingDagNode { dag_node: node(1), lack: MissingPart::Links }]
+        [MissingDagNode { dag_node: node(1), lack: MissingDagNodePart::Links }]
     );
     catalog.apply_one(&log.commands([link(node(1), [leaf(2)])])).unwrap();
     // Any attempt to decode this record fails.
@@ -216,7 +216,7 @@ fn the_missing_parts_for_the_next_step_are_those_behind_the_last_one() {
     assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 3 }));
     for wanted in [2, 1] {
         let missing = next(&catalog);
-        assert_eq!((missing.len(), missing[0].lack), (wanted + 1, MissingPart::Links));
+        assert_eq!((missing.len(), missing[0].lack), (wanted + 1, MissingDagNodePart::Links));
         assert_eq!(basic(&mut catalog, &mut log, link(missing[0].dag_node, [])), Outcome::Linked);
         let advanced = dag(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         assert_eq!(advanced, DagOutcome::PinGoesOn { wanted: wanted as u64 });
@@ -356,7 +356,11 @@ fn a_session_carries_a_command_for_gradual_pins_out_once() {
     catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
     let in_session = |sequence, opened| {
         let session = SessionId { opened: LogIndex(opened), number: 0 };
-        let request_id = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(0) };
+        let request_id = RequestId {
+            session,
+            sequence: SessionSequenceNumber(sequence),
+            first_unanswered: SessionSequenceNumber(0),
+        };
         let command = AnyCommand::Dag(open_pin(node(1), PinMode::Recursive, "a"));
         Request { request_id: Some(request_id), command }
     };

@@ -10,7 +10,7 @@ use crate::catalog::Catalog;
 use crate::commands::command::Command;
 use crate::commands::dag_command::DagCommand;
 use crate::outcomes::dag_outcome::DagOutcome;
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
 use blockraft_test_inputs::sized;
@@ -102,7 +102,7 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_dag() {
         let rows = Arc::clone(&table.rows);
         let mut catalog = Catalog::open(table, GROUP, GENESIS).unwrap();
         let mut log = Log::new();
-        catalog.limit_steps(StepLimits { dag_nodes_max: 8, links_max: 40 });
+        catalog.limit_steps(PinStepLimits { dag_nodes_max: 8, links_max: 40 });
         two_levels(&mut catalog, &mut log, nodes, 5);
         dag(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
         let pin = pin_id(log.position.index.0, 0);

@@ -16,7 +16,7 @@ use crate::dag::node_id::DagNodeId;
 use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::gradual_pin::PinPhase;
-use crate::pins::pin::{PinMode, StepLimits};
+use crate::pins::pin::{PinMode, PinStepLimits};
 use crate::pins::pin_id::PinId;
 use blockraft_table::memory::MemoryTable;
 
@@ -172,7 +172,7 @@ proptest! {
     ) {
         let limited = || {
             let mut catalog = open(&MemoryTable::new());
-            catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
+            catalog.limit_steps(PinStepLimits { dag_nodes_max, links_max });
             catalog
         };
         let mut catalog = limited();

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, RequestId, Sequence,
-    SessionId, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, ImportId, LogIndex, Position, RequestId,
+    SessionId, SessionSequenceNumber, Term,
 };
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -52,7 +52,7 @@ impl Log {
     pub(super) fn entry(&mut self, kind: EntryKind, body: Bytes) -> Entry {
         self.position.index = self.position.index.next();
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(self.chain, self.position, kind, body.len() as u32, digest);
+        let head = EntryMetadata::chained(self.chain, self.position, kind, body.len() as u32, digest);
         self.chain = head.chain;
         Entry { head, body }
     }
@@ -98,7 +98,11 @@ pub(super) fn dag_node(block: u64, codec: Codec) -> DagNodeId {
 /// A command of the session that was opened by the first command of the entry at `opened`.
 pub(super) fn in_session(opened: u64, sequence: u64, first_unanswered: u64, command: Command) -> Request {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
-    let request_id = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
+    let request_id = RequestId {
+        session,
+        sequence: SessionSequenceNumber(sequence),
+        first_unanswered: SessionSequenceNumber(first_unanswered),
+    };
     Request { request_id: Some(request_id), command: command.into() }
 }
 
@@ -143,8 +147,8 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
             let of_session = choice > 96 && choice < 225 && !sessions.is_empty();
             let request_id = of_session.then(|| RequestId {
                 session: sessions[usize::from(choice) % sessions.len()],
-                sequence: Sequence(u64::from(choice / 8)),
-                first_unanswered: Sequence(u64::from(choice.saturating_sub(100) / 8)),
+                sequence: SessionSequenceNumber(u64::from(choice / 8)),
+                first_unanswered: SessionSequenceNumber(u64::from(choice.saturating_sub(100) / 8)),
             });
             Request { request_id, command: command.into() }
         };

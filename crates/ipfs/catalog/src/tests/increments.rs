@@ -13,7 +13,9 @@ use crate::commands::dag_command::DagCommand;
 use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
-use crate::tiering::{ColdChange, CommandPosition, DumpMerger, HistoryChange, MergeStep, RestorePoint};
+use crate::tiering::{
+    CommandPosition, DumpMergeStep, DumpMerger, RestorePoint, RestorePointHistoryChange, TieringChange,
+};
 use crate::transfer::dump::{DumpImporter, DumpPage};
 use crate::{ReferenceChange, ReferenceTarget};
 
@@ -31,25 +33,25 @@ impl Bench {
         for first in (0..blocks).step_by(100) {
             bench.catalog.apply_one(&bench.log.commands((first..first + 100).map(put))).unwrap();
         }
-        let since = bench.change(ColdChange::Propose(Label::new("s3://b").unwrap())).unwrap();
-        bench.change(ColdChange::Attach(since)).unwrap();
-        bench.history(HistoryChange::Keep).unwrap();
+        let since = bench.change(TieringChange::Propose(Label::new("s3://b").unwrap())).unwrap();
+        bench.change(TieringChange::Attach(since)).unwrap();
+        bench.history(RestorePointHistoryChange::Keep).unwrap();
         bench
     }
 
-    fn change(&mut self, change: ColdChange) -> Option<CommandPosition> {
+    fn change(&mut self, change: TieringChange) -> Option<CommandPosition> {
         let outcome = dag(&mut self.catalog, &mut self.log, cold(change));
         if let DagOutcome::ColdDone { stamp } = outcome { Some(stamp) } else { None }
     }
 
-    fn history(&mut self, change: HistoryChange) -> Option<CommandPosition> {
-        self.change(ColdChange::History(change))
+    fn history(&mut self, change: RestorePointHistoryChange) -> Option<CommandPosition> {
+        self.change(TieringChange::History(change))
     }
 
     fn checkpoint(&mut self, time: u64) -> CommandPosition {
-        let begun = self.change(ColdChange::BeginCheckpoint(time)).unwrap();
-        self.change(ColdChange::CompleteCheckpoint(begun, begun)).unwrap();
-        self.change(ColdChange::PublishCheckpoint(begun)).unwrap();
+        let begun = self.change(TieringChange::BeginCheckpoint(time)).unwrap();
+        self.change(TieringChange::CompleteCheckpoint(begun, begun)).unwrap();
+        self.change(TieringChange::PublishCheckpoint(begun)).unwrap();
         begun
     }
 
@@ -71,9 +73,9 @@ impl Bench {
         let mut pages = Vec::new();
         loop {
             match merge.step().unwrap() {
-                MergeStep::Needs(layer) => merge.feed(sources[layer].next()).unwrap(),
-                MergeStep::Page(page) => pages.push(page),
-                MergeStep::End => break,
+                DumpMergeStep::Needs(layer) => merge.feed(sources[layer].next()).unwrap(),
+                DumpMergeStep::Page(page) => pages.push(page),
+                DumpMergeStep::End => break,
             }
         }
         assert!(pages == self.dump());
@@ -148,7 +150,7 @@ fn no_increment_begins_inside_a_batch() {
 
 #[test]
 fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
-    use HistoryChange::{Begin, Expire, Publish, Share};
+    use RestorePointHistoryChange::{Begin, Expire, Publish, Share};
     let mut bench = Bench::new(0);
     let checkpoint = bench.checkpoint(10);
     bench.history(Share(checkpoint, 10)).unwrap();

@@ -11,8 +11,8 @@ use crate::RequestCommand::{AddPin, ChangeReference, Lifetime, RaiseVersion, Rem
 use crate::storage::record::encode;
 use crate::{
     Catalog, ClockReports, ClusterVersion, CommandAuthor, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId,
-    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceRetention, ReferenceTarget,
-    RequestCommand,
+    PinMode, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceRetention, ReferenceTarget, RequestCommand,
+    UnpinModeFilter, UnpinNameFilter,
 };
 
 /// A catalog with the leaves 1 to 4.
@@ -87,7 +87,7 @@ fn plain(block: u64) -> NewPin {
 }
 
 fn all(block: u64) -> PinSelection {
-    PinSelection::new(root(block), PinModes::Widest, PinNames::All)
+    PinSelection::new(root(block), UnpinModeFilter::Widest, UnpinNameFilter::All)
 }
 
 #[test]

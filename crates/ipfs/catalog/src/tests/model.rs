@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::session::PENDING_COMMANDS_MAX;
-use blockraft_types::{Entry, EntryKind, ImportId, LogIndex, Position, Sequence, SessionId};
+use blockraft_types::{Entry, EntryKind, ImportId, LogIndex, Position, SessionId, SessionSequenceNumber};
 
 use crate::callers::imports::ImportLimits;
 use crate::callers::session;
@@ -44,8 +44,8 @@ impl Limits {
 struct Session {
     id: SessionId,
     last_used: LogIndex,
-    needed: Sequence,
-    done: Vec<(Sequence, RecordedOutcome)>,
+    needed: SessionSequenceNumber,
+    done: Vec<(SessionSequenceNumber, RecordedOutcome)>,
 }
 
 /// The rows after `entries` with the limits of the format.
@@ -134,7 +134,12 @@ impl Model {
             Command::Noop => Outcome::Nothing,
             Command::OpenSession => {
                 let id = SessionId { opened: position.index, number };
-                self.sessions.push(Session { id, last_used: position.index, needed: Sequence(0), done: Vec::new() });
+                self.sessions.push(Session {
+                    id,
+                    last_used: position.index,
+                    needed: SessionSequenceNumber(0),
+                    done: Vec::new(),
+                });
                 Outcome::SessionOpened
             }
         }

@@ -22,13 +22,13 @@ use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin::PinMode;
 use crate::pins::totals::TotalsRecord;
 use crate::references::reference::ReferenceTarget;
-use crate::references::settings_records::{KeyRecord, StoredChunk};
+use crate::references::settings_records::{SettingChunkId, SettingHeadRecord};
 use crate::storage::keys::RecordKind;
 use crate::storage::record;
 use crate::storage::row::BlockRecord;
 use crate::storage::state_record::StateRecord;
-use crate::tiering::{DumpMerger, MergeStep, without_location};
-use crate::transfer::dump::{DumpImporter, DumpPage, PageContent};
+use crate::tiering::{DumpMergeStep, DumpMerger, without_location};
+use crate::transfer::dump::{DumpImporter, DumpPage, DumpPageContent};
 use crate::transfer::pin_records::{self, PinRecord};
 
 #[test]
@@ -96,7 +96,7 @@ fn mutated_table_records_round_trip() {
 #[test]
 fn mutated_snapshot_records_that_are_imported_can_be_listed() {
     let samples = records().into_iter().filter(|record| pin_records::split_name(&record.name).is_ok());
-    let samples: Vec<_> = samples.map(|record| DumpPage(PageContent::Records(vec![record])).encode()).collect();
+    let samples: Vec<_> = samples.map(|record| DumpPage(DumpPageContent::Records(vec![record])).encode()).collect();
     let catalog = open(&MemoryTable::new());
     check_parser(&samples, |bytes| {
         let Ok(page) = DumpPage::decode(&Bytes::copy_from_slice(bytes)) else { return false };
@@ -130,16 +130,16 @@ fn mutated_increments_merge_into_a_dump_without_changes() {
     let row = &dump[1].rows()[0];
     let row_name = Bytes::from([&[RecordKind::Rows.name()], row.multihash.as_bytes()].concat());
     let changes = vec![(row_name, Some(record::encode(&(row.row, &*row.block_refs)).into())), ("fsite".into(), None)];
-    check_parser(&[DumpPage(PageContent::Changes(changes)).encode()], |bytes| {
+    check_parser(&[DumpPage(DumpPageContent::Changes(changes)).encode()], |bytes| {
         let Ok(increment) = DumpPage::decode(&Bytes::copy_from_slice(bytes)) else { return false };
         let mut layers = [dump[..2].to_vec(), vec![increment]].map(Vec::into_iter);
         let mut merge = DumpMerger::new(layers.len());
         loop {
             match merge.step() {
-                Ok(MergeStep::Needs(layer)) if merge.feed(layers[layer].next()).is_ok() => {}
-                Ok(MergeStep::Page(page)) => assert!(!matches!(page.0, PageContent::Changes(_))),
-                Ok(MergeStep::End) => return true,
-                Ok(MergeStep::Needs(_)) | Err(_) => return false,
+                Ok(DumpMergeStep::Needs(layer)) if merge.feed(layers[layer].next()).is_ok() => {}
+                Ok(DumpMergeStep::Page(page)) => assert!(!matches!(page.0, DumpPageContent::Changes(_))),
+                Ok(DumpMergeStep::End) => return true,
+                Ok(DumpMergeStep::Needs(_)) | Err(_) => return false,
             }
         }
     });
@@ -162,10 +162,10 @@ fn mutated_pin_cursors_round_trip_and_continue_a_search() {
 
 #[test]
 fn mutated_inline_records_round_trip() {
-    let head = KeyRecord { claimed: 300, value: Some(vec![StoredChunk { generation: 7, bytes: 9 }]) };
+    let head = SettingHeadRecord { claimed: 300, value: Some(vec![SettingChunkId { generation: 7, bytes: 9 }]) };
     let decode =
         |bytes: &[u8]| ReferenceTarget::try_from(bytes.to_vec()).ok().and_then(|target| target.record().ok()).ok_or(());
-    let encode = |head: &KeyRecord| ReferenceTarget::of_record(head).unwrap().0.to_bytes();
+    let encode = |head: &SettingHeadRecord| ReferenceTarget::of_record(head).unwrap().0.to_bytes();
     round_trips(&[encode(&head)], decode, encode);
 }
 

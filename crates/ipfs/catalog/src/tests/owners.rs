@@ -1,7 +1,7 @@
 //! The rules for owners: isolation, rights, quotas and charges.
 
 use blockraft_table::{Change, MemoryTable, Table, WriteBatch};
-use blockraft_types::{LogIndex, RequestId, Sequence, SessionId};
+use blockraft_types::{LogIndex, RequestId, SessionId, SessionSequenceNumber};
 
 use super::golden::hex;
 use super::gradual::{basic, dag, leaf, link, node, pin_id, settle};
@@ -15,13 +15,13 @@ use crate::RequestCommand::{
     AbandonPin, AddPin, ChangeReference, FinishReplacement, PinLeaf, Publish, RaiseVersion, Refund, ReleasePin,
     RemoveOwnPins, RemovePins, ReplacePin,
 };
-use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, PAYERS_MAX};
+use crate::owners::charges::{BlockQuotaCharges, CHARGED_BLOCKS, PAYERS_MAX};
 use crate::storage::record::encode;
 use crate::{
     Catalog, ClusterVersion, Command, CommandAuthor, DagCommand, DagNodeId, DagOutcome, GRANTS_MAX, GradualPin,
     ImportHolder, Label, Names, NewPin, Notes, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PIN_REQUEST_NOTE, PinId,
-    PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceTarget, Request,
-    RequestCommand, Uploads,
+    PinMode, PinPhase, PinRoot, PinSelection, ReferenceChange, ReferenceTarget, Request, RequestCommand,
+    UnpinModeFilter, UnpinNameFilter, Uploads,
 };
 
 /// The owners `a` and `b`, and the root 1 with its leaves 2 and 3, which have 306 bytes in all.
@@ -49,7 +49,7 @@ impl Fixture {
     /// must pass.
     pub(super) fn ask(&mut self, command: RequestCommand) -> DagOutcome {
         let session = SessionId { opened: LogIndex(1), number: 0 };
-        let sequence = Sequence(self.log.position.index.0);
+        let sequence = SessionSequenceNumber(self.log.position.index.0);
         let request_id = Some(RequestId { session, sequence, first_unanswered: sequence });
         let request = Request { request_id, command: command.into() };
         let first = match dag(&mut self.catalog, &mut self.log, request.clone()) {
@@ -79,7 +79,7 @@ impl Fixture {
     }
 
     pub(super) fn put_announced(&mut self, block: u64) {
-        let sequence = Sequence(self.log.position.index.0);
+        let sequence = SessionSequenceNumber(self.log.position.index.0);
         let request_id = Some(RequestId { session: SESSION, sequence, first_unanswered: sequence });
         self.catalog.apply_one(&self.log.commands([Request { request_id, command: put(block).into() }])).unwrap();
     }
@@ -167,12 +167,12 @@ pub(super) fn successor(root: DagNodeId, old: PinId) -> NewPin {
 }
 
 pub(super) fn all_of(root: DagNodeId) -> PinSelection {
-    PinSelection::new(PinRoot::any(root), PinModes::Both, PinNames::All)
+    PinSelection::new(PinRoot::any(root), UnpinModeFilter::Both, UnpinNameFilter::All)
 }
 
 #[test]
 fn each_owner_has_its_own_pin_of_a_root_and_only_a_removal_of_all_names_takes_foreign_pins() {
-    let by_name = PinSelection { names: PinNames::Only(label("x")), ..all_of(node(1)) };
+    let by_name = PinSelection { names: UnpinNameFilter::Only(label("x")), ..all_of(node(1)) };
     for (who, removal, left) in [
         ("a", RemovePins(all_of(node(1))), [true, false, true]),
         ("a", RemovePins(by_name.clone()), [true, false, true]),
@@ -513,13 +513,13 @@ fn a_recount_finds_wrong_usage() {
         let intact = intact_digest(&fixture.catalog);
         let keys = reader.export().unwrap().keys;
         let key = OwnerRecord::key(keys, &owner("a"));
-        let unpaid = encode(&BlockCharges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
+        let unpaid = encode(&BlockQuotaCharges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
         let change = match fault {
             "the usage of a" => Change::Set { key, value: encode(&OwnerRecord::default()) },
-            "the usage of b" => Change::Set { key: BlockCharges::key(keys, &name(4)), value: unpaid },
+            "the usage of b" => Change::Set { key: BlockQuotaCharges::key(keys, &name(4)), value: unpaid },
             "but is not a known owner" => Change::Remove { key },
             "the blocks with charges" => Change::Remove { key: keys.ledger(CHARGED_BLOCKS) },
-            _ => Change::Set { key: BlockCharges::key(keys, &name(1)), value: unpaid },
+            _ => Change::Set { key: BlockQuotaCharges::key(keys, &name(1)), value: unpaid },
         };
         fixture.table.write(WriteBatch { changes: vec![change] }).unwrap();
         let export = reader.export().unwrap();

@@ -17,7 +17,7 @@ use crate::RequestCommand::{
 use crate::dump::{DumpImporter, DumpPage};
 use crate::{
     ClusterVersion, DagCommand, DagOutcome, GradualPin, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
-    PinPhase, StepLimits,
+    PinPhase, PinStepLimits,
 };
 
 proptest! {
@@ -39,7 +39,7 @@ proptest! {
 }
 
 fn act(fixture: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
-    fixture.catalog.limit_steps(StepLimits { dag_nodes_max: 2, links_max: 2 });
+    fixture.catalog.limit_steps(PinStepLimits { dag_nodes_max: 2, links_max: 2 });
     let mut who = ["a", "ab", "b"][usize::from(who) % 3];
     let mut before = pins(fixture);
     let id = |choice| before.keys().cycle().nth(usize::from(choice)).copied().unwrap_or(pin_id(1, 1));

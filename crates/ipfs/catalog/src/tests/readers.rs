@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use super::history::{GENESIS, GROUP, Log, apply_all, choices, delete, history, image, name, open, put};
 use super::model::model;
 use crate::catalog::Catalog;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 
@@ -78,13 +78,13 @@ fn a_damaged_row_is_an_error_that_names_the_block_and_never_absence() {
     let key = [b"\0\0\0\0r", name(1).as_bytes()].concat();
     table.write(WriteBatch { changes: vec![Change::Set { key, value: vec![1, 0xff] }] }).unwrap();
     let refusal = catalog.reader().visible(&name(1)).unwrap_err();
-    assert!(matches!(refusal, RowError::Row { multihash, .. } if multihash == name(1)));
-    assert!(matches!(catalog.reader().list(None, 9), Err(RowError::Row { .. })));
+    assert!(matches!(refusal, ReadRowError::Row { multihash, .. } if multihash == name(1)));
+    assert!(matches!(catalog.reader().list(None, 9), Err(ReadRowError::Row { .. })));
     let key = b"\0\0\0\0rubbish".to_vec();
     table.write(WriteBatch { changes: vec![Change::Set { key, value: vec![] }] }).unwrap();
     assert!(matches!(
         Catalog::open(table, GROUP, GENESIS).unwrap().reader().list(None, 9),
-        Err(RowError::Key { .. } | RowError::Row { .. })
+        Err(ReadRowError::Key { .. } | ReadRowError::Row { .. })
     ));
 }
 

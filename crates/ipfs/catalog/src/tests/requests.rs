@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_table::memory::MemoryTable;
-use blockraft_types::{LogIndex, RequestId, Sequence, SessionId};
+use blockraft_types::{LogIndex, RequestId, SessionId, SessionSequenceNumber};
 
 use super::golden::{check_batch, hex, lines, with_newest_state};
 use super::gradual::{basic, dag, leaf, link, node, pin_id, settle};
@@ -10,8 +10,8 @@ use super::history::{Log, delete, image, name, open, pin_records, put};
 use super::snapshot::take_over;
 use crate::RequestCommand::{AbandonPin, AddPin, ChangeReference, Enable, OpenImport, Publish, RemovePins, ReplacePin};
 use crate::{
-    Catalog, Command, DagOutcome, ImportHolder, Label, NewPin, Notes, Outcome, PinId, PinMode, PinModes, PinNames,
-    PinRoot, PinSelection, ReferenceChange, ReferenceTarget, Request, RequestCommand,
+    Catalog, Command, DagOutcome, ImportHolder, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSelection,
+    ReferenceChange, ReferenceTarget, Request, RequestCommand, UnpinModeFilter, UnpinNameFilter,
 };
 
 /// A catalog with a session, the root 1, and its absent leaf 2.
@@ -32,9 +32,9 @@ impl Fixture {
 
     fn in_session(&self, command: RequestCommand) -> Request {
         let session = SessionId { opened: LogIndex(1), number: 0 };
-        let sequence = Sequence(self.log.position.index.0);
+        let sequence = SessionSequenceNumber(self.log.position.index.0);
         Request {
-            request_id: Some(RequestId { session, sequence, first_unanswered: Sequence(0) }),
+            request_id: Some(RequestId { session, sequence, first_unanswered: SessionSequenceNumber(0) }),
             command: command.into(),
         }
     }
@@ -67,8 +67,8 @@ impl Fixture {
         basic(&mut self.catalog, &mut self.log, command)
     }
 
-    fn remove(&mut self, root: PinRoot, modes: PinModes) -> DagOutcome {
-        self.ask(RemovePins(PinSelection::new(root, modes, PinNames::All)))
+    fn remove(&mut self, root: PinRoot, modes: UnpinModeFilter) -> DagOutcome {
+        self.ask(RemovePins(PinSelection::new(root, modes, UnpinNameFilter::All)))
     }
 }
 
@@ -160,7 +160,7 @@ fn a_leaf_is_pinned_at_once_or_not_at_all() {
     let pin = || RequestCommand::PinLeaf(recursive(PinRoot::any(node(3))));
     assert_eq!(hex(&postcard::to_vec(&pin()).unwrap()[..1]), "0b", "the tag belongs to the format");
     assert_eq!(fixture.ask(pin()), DagOutcome::PinAbsent);
-    assert_eq!(fixture.remove(PinRoot::any(node(3)), PinModes::Both), removed(None));
+    assert_eq!(fixture.remove(PinRoot::any(node(3)), UnpinModeFilter::Both), removed(None));
     fixture.basic(put(3));
     assert_eq!([fixture.ask(pin()), fixture.ask(pin())], [DagOutcome::PinComplete; 2]);
     assert_eq!(fixture.basic(delete(3)), Outcome::HeldByPin);
@@ -195,13 +195,13 @@ fn two_cid_versions_are_two_pins_and_an_older_pin_matches_both() {
     for root in [v0(), v1()] {
         fixture.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
         fixture.add(recursive(PinRoot::any(node(1))));
-        assert_eq!(fixture.remove(root, PinModes::Both), removed(Some(PinMode::Recursive)));
-        assert_eq!(fixture.remove(PinRoot::any(node(1)), PinModes::Both), removed(None));
+        assert_eq!(fixture.remove(root, UnpinModeFilter::Both), removed(Some(PinMode::Recursive)));
+        assert_eq!(fixture.remove(PinRoot::any(node(1)), UnpinModeFilter::Both), removed(None));
     }
     assert_ne!(fixture.add(recursive(v0())), fixture.add(recursive(v1())));
     for root in [v0(), v1()] {
-        assert_eq!(fixture.remove(root, PinModes::Both), removed(Some(PinMode::Recursive)));
-        assert_eq!(fixture.remove(root, PinModes::Both), removed(None));
+        assert_eq!(fixture.remove(root, UnpinModeFilter::Both), removed(Some(PinMode::Recursive)));
+        assert_eq!(fixture.remove(root, UnpinModeFilter::Both), removed(None));
     }
 }
 
@@ -215,8 +215,8 @@ fn an_exclusive_pin_replaces_the_direct_pin_only_when_it_is_complete() {
     fixture.basic(put(2));
     fixture.add(exclusive(PinMode::Recursive));
     assert_eq!(fixture.ask(AddPin(exclusive(PinMode::Direct))), DagOutcome::PinnedRecursively);
-    assert_eq!(fixture.remove(v0(), PinModes::DirectUnlessRecursive), DagOutcome::PinnedRecursively);
-    assert_eq!(fixture.remove(v0(), PinModes::Only(PinMode::Direct)), removed(None));
+    assert_eq!(fixture.remove(v0(), UnpinModeFilter::DirectUnlessRecursive), DagOutcome::PinnedRecursively);
+    assert_eq!(fixture.remove(v0(), UnpinModeFilter::Only(PinMode::Direct)), removed(None));
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn a_failed_request_that_joined_another_pin_request_leaves_the_direct_pin() {
     fixture.ask(abandon(pin_request));
     fixture.basic(put(2));
     assert_eq!(settle(&mut fixture.catalog, &mut fixture.log, pin_request), Some(DagOutcome::PinComplete));
-    assert_eq!(fixture.remove(v0(), PinModes::Only(PinMode::Direct)), removed(Some(PinMode::Direct)));
+    assert_eq!(fixture.remove(v0(), UnpinModeFilter::Only(PinMode::Direct)), removed(Some(PinMode::Direct)));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn a_repetition_does_not_take_a_later_pin_with_other_notes_for_its_own() {
     let notes = Notes::new([(Label::new("key").unwrap(), Label::default())].into()).unwrap();
     let first = fixture.in_session(AddPin(NewPin { notes, ..recursive(v0()) }));
     dag(&mut fixture.catalog, &mut fixture.log, first.clone());
-    fixture.remove(v0(), PinModes::Both);
+    fixture.remove(v0(), UnpinModeFilter::Both);
     fixture.add(recursive(v0()));
     assert_eq!(dag(&mut fixture.catalog, &mut fixture.log, first), DagOutcome::PinAbsent);
 }
@@ -250,7 +250,7 @@ fn a_removal_takes_any_number_of_names_and_the_widest_mode_first() {
         fixture.ask(AddPin(NewPin { name: Label::new(number.to_string()).unwrap(), ..recursive(v0()) }));
     }
     for widest in [Some(PinMode::Recursive), Some(PinMode::Direct), None] {
-        assert_eq!(fixture.remove(v0(), PinModes::Widest), removed(widest));
+        assert_eq!(fixture.remove(v0(), UnpinModeFilter::Widest), removed(widest));
     }
 }
 
@@ -262,11 +262,12 @@ fn two_pins_that_replace_each_other_never_both_go() {
     let other = fixture.add(recursive(v1()));
     assert_eq!(fixture.ask(ReplacePin { old: one, new: other }), DagOutcome::PinReleasing);
     assert_eq!(fixture.ask(ReplacePin { old: other, new: one }), DagOutcome::PinIncomplete);
-    let update = PinSelection { successor: Some(v0()), ..PinSelection::new(v1(), PinModes::Both, PinNames::All) };
+    let update =
+        PinSelection { successor: Some(v0()), ..PinSelection::new(v1(), UnpinModeFilter::Both, UnpinNameFilter::All) };
     assert_eq!(fixture.ask(RemovePins(update.clone())), DagOutcome::PinIncomplete);
     let own_successor = PinSelection { successor: Some(v1()), ..update };
     assert_eq!(fixture.ask(RemovePins(own_successor)), DagOutcome::PinIncomplete);
-    assert_eq!(fixture.remove(v1(), PinModes::Both), removed(Some(PinMode::Recursive)));
+    assert_eq!(fixture.remove(v1(), UnpinModeFilter::Both), removed(Some(PinMode::Recursive)));
 }
 
 #[test]
@@ -294,7 +295,7 @@ fn version_5_is_written_as_ever_and_survives_a_restart_and_a_snapshot() {
         RequestCommand::AddPrivatePin(NewPin { is_exclusive: true, waits: true, ..recursive(v1()) }),
         RequestCommand::AddPrivatePin(NewPin { notes, ..recursive(v1()) }),
         abandon(pin_id(300, 7)),
-        RemovePins(PinSelection::new(v0(), PinModes::Widest, PinNames::Named)),
+        RemovePins(PinSelection::new(v0(), UnpinModeFilter::Widest, UnpinNameFilter::Named)),
         ReplacePin { old: pin_id(2, 0), new: pin_id(3, 0) },
         ChangeReference(set_site()),
         Publish { import: ImportHolder::Client.import(LogIndex(9), 1, None), change: set_site() },
@@ -330,10 +331,10 @@ fn no_command_leaves_the_root_of_the_mfs_without_its_pin() {
     assert_eq!(fixture.ask(move_root(Some(v0()), Some(v0()))), DagOutcome::ReferenceMoved);
 
     assert_eq!(fixture.ask(ReplacePin { old: first, new: of_user }), DagOutcome::PinAbsent);
-    let by_name = PinSelection::new(v0(), PinModes::Both, PinNames::Only(Label::mfs_pin()));
+    let by_name = PinSelection::new(v0(), UnpinModeFilter::Both, UnpinNameFilter::Only(Label::mfs_pin()));
     fixture.ask(RemovePins(by_name));
-    fixture.remove(v1(), PinModes::Both);
-    assert_eq!(fixture.remove(v0(), PinModes::Both), removed(None));
+    fixture.remove(v1(), UnpinModeFilter::Both);
+    assert_eq!(fixture.remove(v0(), UnpinModeFilter::Both), removed(None));
     settle(&mut fixture.catalog, &mut fixture.log, of_user).unwrap();
     let phase = |fixture: &Fixture| fixture.catalog.reader().gradual_pin(&first).unwrap().value.unwrap().phase;
     assert_eq!((phase(&fixture), fixture.basic(delete(2))), (crate::PinPhase::Complete, Outcome::HeldByPin));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_types::session::PENDING_COMMANDS_MAX;
-use blockraft_types::{LogIndex, Position, Sequence, SessionId, Term};
+use blockraft_types::{LogIndex, Position, SessionId, SessionSequenceNumber, Term};
 use proptest::prelude::*;
 
 use super::history::{Log, apply_all, delete, history, in_session, name, open, outcomes, put, settled};
@@ -159,7 +159,7 @@ fn a_failed_entry_leaves_sessions_as_they_were() {
     let (mut catalog, mut log) = with_session(&table);
     let before = catalog.sessions().clone();
     let good = log.commands([in_session(1, 1, 1, put(1))]);
-    table.inject(blockraft_table::memory::Fault::Read);
+    table.inject(blockraft_table::memory::FailingTableOperation::Read);
     assert!(catalog.apply_one(&good).is_err());
     assert_eq!(catalog.sessions(), &before);
     assert_eq!(outcomes(&catalog.apply_one(&good).unwrap()), [Outcome::Created]);
@@ -176,7 +176,7 @@ fn a_request_id_that_contradicts_itself_is_carried_out_once() {
     assert_eq!(outcomes(&last), [Outcome::Created]);
     let sessions = catalog.sessions();
     assert_eq!(&crate::Sessions::decode(&sessions.encode()).unwrap(), sessions);
-    assert_eq!(sessions.iter().next().unwrap().1.first_unanswered, Sequence(u64::MAX));
+    assert_eq!(sessions.iter().next().unwrap().1.first_unanswered, SessionSequenceNumber(u64::MAX));
 }
 
 fn choices() -> impl Strategy<Value = Vec<Vec<u8>>> {

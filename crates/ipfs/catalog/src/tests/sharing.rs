@@ -12,7 +12,7 @@ use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
 use crate::RequestCommand::{AddPin, ConvertPin, SetPinSize};
 use crate::{
     Catalog, DagCommand, DagNodeId, DagOutcome, GradualPin, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot,
-    PinSize, PublicBlocks, StepLimits,
+    PinSize, PinStepLimits, PublicBlocks,
 };
 
 pub(super) fn add_pin(root: DagNodeId, name: &str) -> DagCommand {
@@ -196,7 +196,7 @@ fn a_long_chain_is_walked_once() {
 #[test]
 fn each_step_is_bounded() {
     let mut fixture = Fixture::with_tree(30);
-    fixture.catalog.limit_steps(StepLimits { dag_nodes_max: 4, links_max: 10 });
+    fixture.catalog.limit_steps(PinStepLimits { dag_nodes_max: 4, links_max: 10 });
     let DagOutcome::PinOpened { pin } = fixture.ask(add_pin(node(0), "")) else { panic!("refused") };
     for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
         fixture.cost();

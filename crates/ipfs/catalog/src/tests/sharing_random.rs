@@ -14,11 +14,11 @@ use super::snapshot::{intact_digest, take_over};
 use crate::RequestCommand::{ConvertPin, SetPinSize};
 use crate::pins::gradual_pin::HoldMode;
 use crate::sharing::ancestry::CoveringPinQuery;
-use crate::sharing::measure::{DagDifference, MeasureProgress};
-use crate::sharing::view::SharesView;
+use crate::sharing::measure::{DagDifference, DagSizeCountProgress};
+use crate::sharing::view::SharedHoldsView;
 use crate::{
     Catalog, Command, DagCommand, DagNodeId, DagOutcome, GradualPin, ListedPin, PinId, PinMode, PinPhase, PinSize,
-    PublicBlocks, Request, StepLimits,
+    PinStepLimits, PublicBlocks, Request,
 };
 
 const BLOCKS: u64 = 10;
@@ -109,7 +109,7 @@ fn check(catalog: &Catalog<MemoryTable>) {
     let mut holds = holds(catalog);
     let reader = catalog.reader();
     let view = reader.view();
-    let shares = SharesView::new(view.as_ref(), reader.moment(view.as_ref()).unwrap().1);
+    let shares = SharedHoldsView::new(view.as_ref(), reader.moment(view.as_ref()).unwrap().1);
     for (id, pin) in &pins {
         let (found, absent) = reach(catalog, pin);
         let held = holds.remove(id).unwrap_or_default();
@@ -121,7 +121,7 @@ fn check(catalog: &Catalog<MemoryTable>) {
         let is_base = |base: &&GradualPin| (base.phase, base.holding) == (PinPhase::Complete, HoldMode::Shared);
         for base in pins.values().filter(|base| pin.needs_measuring() && is_base(base)) {
             let counted = DagDifference::new(pin.root, base).go_on(&shares, usize::MAX).unwrap();
-            assert_eq!(counted, MeasureProgress::Done(size_of(&found)));
+            assert_eq!(counted, DagSizeCountProgress::Done(size_of(&found)));
         }
     }
     assert_eq!(holds, BTreeMap::new());
@@ -176,7 +176,7 @@ proptest! {
     ) {
         let limited = || {
             let mut catalog = open(&MemoryTable::new());
-            catalog.limit_steps(StepLimits { dag_nodes_max, links_max });
+            catalog.limit_steps(PinStepLimits { dag_nodes_max, links_max });
             catalog
         };
         let mut catalog = limited();

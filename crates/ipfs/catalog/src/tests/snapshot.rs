@@ -15,13 +15,14 @@ use crate::dag::block_refs::SnapshotBlockRefs;
 use crate::dag::links::{DagLinks, LINKS_MAX};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::transfer::snapshot::{
-    ExportRow, InstallError, PAGE_BLOCK_REFS_BYTES_MAX, SnapshotImportError, SnapshotImporter, SnapshotManifest,
+    PAGE_BLOCK_REFS_BYTES_MAX, SnapshotExportRow, SnapshotImportError, SnapshotImporter, SnapshotInstallError,
+    SnapshotManifest,
 };
-use blockraft_table::memory::{Fault, MemoryTable};
+use blockraft_table::memory::{FailingTableOperation, MemoryTable};
 
-pub(super) type Rows = Vec<ExportRow>;
+pub(super) type Rows = Vec<SnapshotExportRow>;
 
 /// The manifest and all rows of a catalog, in chunks of two rows.
 pub(super) fn exported(catalog: &Catalog<MemoryTable>) -> (SnapshotManifest, Vec<Rows>) {
@@ -120,7 +121,7 @@ fn an_export_shows_one_moment_while_entries_are_applied() {
     let mut catalog = open(&MemoryTable::new());
     let mut log = Log::new();
     let reader = catalog.reader();
-    assert!(matches!(reader.export(), Err(RowError::NoState)));
+    assert!(matches!(reader.export(), Err(ReadRowError::NoState)));
     catalog.apply_one(&log.commands([put(1), put(2)])).unwrap();
     let export = reader.export().unwrap();
     catalog.apply_one(&log.commands([delete(1), put(3)])).unwrap();
@@ -162,9 +163,9 @@ fn a_crash_at_any_step_leaves_either_state_whole() {
             }
             if chunks.len() + 1 < step {
                 // The power fails between the write of the switch and its flush.
-                table.inject(Fault::Flush);
+                table.inject(FailingTableOperation::Flush);
                 let cut_short = target.install(manifest.state.position, manifest.state.chain);
-                assert!(matches!(cut_short, Err(InstallError::Flush { .. })), "{cut_short:?}");
+                assert!(matches!(cut_short, Err(SnapshotInstallError::Flush { .. })), "{cut_short:?}");
             }
             table.cut_power(surviving);
             let found = image(&open(&table));
@@ -215,11 +216,14 @@ fn a_snapshot_that_is_not_whole_or_of_another_moment_is_never_installed() {
     assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Totals { expected: 3, found: 2 })));
     let position = manifest.state.position;
     let chain = manifest.state.chain;
-    assert!(matches!(target.install(position, chain), Err(InstallError::Absent { .. })), "nothing is sealed");
+    assert!(matches!(target.install(position, chain), Err(SnapshotInstallError::Absent { .. })), "nothing is sealed");
     importer.restart();
     import(&mut importer, &chunks);
     importer.seal(&manifest).unwrap();
-    assert!(matches!(target.install(position, Log::new().chain), Err(InstallError::Absent { .. })), "another chain");
+    assert!(
+        matches!(target.install(position, Log::new().chain), Err(SnapshotInstallError::Absent { .. })),
+        "another chain"
+    );
     target.install(position, chain).unwrap();
 }
 
@@ -239,7 +243,7 @@ fn a_snapshot_never_takes_a_catalog_back_in_time() {
         apply_all(&mut target, &ahead);
         let before = image(&target);
         let installed = target.install(manifest.state.position, manifest.state.chain);
-        assert!(matches!(installed, Err(InstallError::Backward { .. })), "{installed:?}");
+        assert!(matches!(installed, Err(SnapshotInstallError::Backward { .. })), "{installed:?}");
         assert_eq!(image(&target), before);
     }
 }
@@ -302,7 +306,7 @@ fn what_was_sealed_is_never_installed_once_another_import_has_begun() {
     importer.restart();
     importer.put(&chunks[0][..1], false).unwrap();
     let mixed = target.install(manifest.state.position, manifest.state.chain);
-    assert!(matches!(mixed, Err(InstallError::Absent { .. })), "{mixed:?}");
+    assert!(matches!(mixed, Err(SnapshotInstallError::Absent { .. })), "{mixed:?}");
 }
 
 #[test]
@@ -333,7 +337,7 @@ fn a_snapshot_that_could_not_be_made_durable_stops_flushes() {
     let target = open(&table);
     let mut importer = target.importer();
     import(&mut importer, &chunks);
-    table.inject(Fault::Flush);
+    table.inject(FailingTableOperation::Flush);
     assert!(matches!(importer.seal(&manifest), Err(SnapshotImportError::Flush { .. })));
     assert!(target.flusher().flush().is_err());
 }

@@ -10,7 +10,7 @@ use super::sharing::add_pin;
 use super::snapshot::take_over;
 use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, decode};
 use crate::dag::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
-use crate::{Command, DagCommand, DagLinks, DagNodeId, DagOutcome, LinksError, Outcome, Request};
+use crate::{Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Outcome, Request, TooManyLinksError};
 
 /// Links of 36 bytes each.
 fn links(count: usize) -> impl Iterator<Item = DagNodeId> {
@@ -34,7 +34,7 @@ fn the_widest_links_fit_in_a_batch() {
     assert!(most >= (4 << 20) / 38);
     let (request, body) = batch_of(most);
     assert!(body.len() <= BATCH_BYTES_MAX && decode(&body) == Ok(vec![request]));
-    assert_eq!(DagLinks::wide(links(most + 1)), Err(LinksError::TooWide));
+    assert_eq!(DagLinks::wide(links(most + 1)), Err(TooManyLinksError::TooWide));
 }
 
 #[test]

@@ -6,26 +6,26 @@ use serde::{Deserialize, Serialize};
 use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
 use crate::pins::label::Label;
 use crate::tiering::command_position::CommandPosition;
-use crate::tiering::history::HistoryChange;
-use crate::tiering::pack::{BlockTotals, Epoch};
+use crate::tiering::history::RestorePointHistoryChange;
+use crate::tiering::pack::{BlockTotals, ClusterHistoryEpoch};
 use crate::tiering::tier::{BackfillProgress, Report};
 
 /// A tiered storage command, available from batch version 6. Repeating it is harmless.
 ///
 /// The outcome is [`ColdDone`](crate::DagOutcome::ColdDone) or [`ColdRefused`](crate::DagOutcome::ColdRefused).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ColdCommand {
+pub struct TieringCommand {
     /// The id of the bucket's [attachment](crate::tiering::BucketTier::id). Commands for another attachment are
     /// refused.
     pub tier: u64,
     /// The change.
-    pub change: ColdChange,
+    pub change: TieringChange,
 }
 
 /// A change of a bucket's records. The order of the variants is part of the format: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum ColdChange {
+pub enum TieringChange {
     /// Ask the members to test their access to a bucket, unless a bucket is already in use.
     Propose(Label),
     /// Record a member's response to the command `.0`.
@@ -82,7 +82,7 @@ pub enum ColdChange {
     /// Record the completion of the purge that the command `.0` requested.
     EndPurge(CommandPosition),
     /// Record that all missing packs are marked, as of this epoch.
-    Surveyed(Epoch),
+    Surveyed(ClusterHistoryEpoch),
     /// Take over the objects of former epochs.
     Adopt,
     /// Begin an epoch in the S3 prefix of another cluster. Only a restore applies this change, before the first pack.
@@ -92,9 +92,9 @@ pub enum ColdChange {
         /// The name of the new marker.
         holder: Label,
         /// The new epoch.
-        epoch: Epoch,
+        epoch: ClusterHistoryEpoch,
         /// The epochs that have objects under the prefix.
-        former: Vec<Epoch>,
+        former: Vec<ClusterHistoryEpoch>,
         /// The time of the last checkpoint or restore point that was begun under the prefix.
         time: u64,
     },
@@ -103,7 +103,7 @@ pub enum ColdChange {
         /// The id in the object's key. Refused unless the id is unused, and earlier than this command.
         id: CommandPosition,
         /// The epoch in that key.
-        epoch: Epoch,
+        epoch: ClusterHistoryEpoch,
         /// The random number in that key.
         nonce: u32,
         /// The length of the object.
@@ -126,7 +126,7 @@ pub enum ColdChange {
     /// Use the copy that the command `.0` named.
     EndMove(CommandPosition),
     /// Change the record of the restore points. Available from batch version 7.
-    History(HistoryChange),
+    History(RestorePointHistoryChange),
 }
 
 /// At most [`NAMES_MAX`] blocks with the offsets of their bytes.

@@ -40,7 +40,7 @@ pub struct RestorePoint {
 /// A change of the [`RestorePointHistory`]. New variants come last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum HistoryChange {
+pub enum RestorePointHistoryChange {
     /// Start keeping restore points, and the members' journals of changed records.
     Keep,
     /// Request a restore point of the current state or a later one.

@@ -12,7 +12,7 @@ pub struct PackRecord {
     /// The pack's id: the position of the command that reserved it.
     pub id: CommandPosition,
     /// The epoch of the reservation.
-    pub epoch: Epoch,
+    pub epoch: ClusterHistoryEpoch,
     /// The uploader's random number, which is part of the object's key.
     pub nonce: u32,
     /// The length of the object.
@@ -52,7 +52,7 @@ pub enum PackState {
 /// Identifies one line of a cluster's history. A forced recovery begins a new epoch, and each epoch deletes only its
 /// own objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Epoch(pub u32);
+pub struct ClusterHistoryEpoch(pub u32);
 
 /// A number of blocks, and their total length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use crate::pins::label::Label;
 /// A cluster's S3 prefix after a takeover, or from the start of a move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct PrefixClaim {
+pub struct BucketPrefixClaim {
     /// The name of the prefix.
     pub folder: Label,
     /// The name of the cluster's marker, if the prefix was taken over.

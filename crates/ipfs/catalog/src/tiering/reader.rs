@@ -6,8 +6,8 @@ use blockraft_table::table::{Table, View};
 use blockraft_types::LogIndex;
 use serde::de::DeserializeOwned;
 
-use crate::reader::{AsOf, CatalogReader};
-use crate::storage::consistent_view::{RowError, cold_record_in, row_in, scan};
+use crate::reader::{CatalogReader, ValueAtLogPosition};
+use crate::storage::consistent_view::{ReadRowError, cold_record_in, row_in, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::decode;
@@ -16,7 +16,7 @@ use crate::tiering::location::{TierLocation, TieredBlock};
 use crate::tiering::pack::PackRecord;
 use crate::tiering::snapshot_location;
 use crate::tiering::tier::BucketTier;
-use crate::transfer::snapshot::{CatalogExport, ExportRow};
+use crate::transfer::snapshot::{CatalogExport, SnapshotExportRow};
 
 /// A block in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,33 +32,33 @@ pub struct PackedBlock {
 
 impl<T: Table> CatalogReader<T> {
     /// The record of the bucket, if the log ever named one.
-    pub fn tier(&self) -> Result<AsOf<Option<BucketTier>>, RowError> {
+    pub fn tier(&self) -> Result<ValueAtLogPosition<Option<BucketTier>>, ReadRowError> {
         self.record(|keys| keys.first(RecordKind::Tier))
     }
 
     /// The record of a pack.
-    pub fn pack(&self, id: CommandPosition) -> Result<AsOf<Option<PackRecord>>, RowError> {
+    pub fn pack(&self, id: CommandPosition) -> Result<ValueAtLogPosition<Option<PackRecord>>, ReadRowError> {
         self.record(|keys| keys.pack(id))
     }
 
     /// The location of a block.
-    pub fn location(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
+    pub fn location(&self, name: &Multihash) -> Result<ValueAtLogPosition<Option<TierLocation>>, ReadRowError> {
         self.record(|keys| keys.location(name))
     }
 
     /// The locations of many blocks at one moment, in the order of `names`.
-    pub fn locations(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
+    pub fn locations(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.location(name)).collect();
         let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
-        let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
-        let location = |record: Vec<u8>| decode(&record).map_err(|source| RowError::Bucket { source });
+        let records = view.get_many(&keys).map_err(|source| ReadRowError::Table { source })?;
+        let location = |record: Vec<u8>| decode(&record).map_err(|source| ReadRowError::Bucket { source });
         records.into_iter().map(|record| record.map(location).transpose()).collect()
     }
 
     /// The pack and the range of a block, if it is in a pack.
-    pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, RowError> {
+    pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, ReadRowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
         let Some(TierLocation::Packed { pack, offset, .. }) = cold_record_in(view, &keys.location(name))? else {
@@ -69,12 +69,12 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The next packs after `after`, oldest first. `limit` is at most [`LIST_LIMIT_MAX`].
-    pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, RowError> {
+    pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let pairs =
             scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(RecordKind::Packs), limit.min(LIST_LIMIT_MAX))?;
-        pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| RowError::Bucket { source })).collect()
+        pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| ReadRowError::Bucket { source })).collect()
     }
 
     /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
@@ -82,16 +82,16 @@ impl<T: Table> CatalogReader<T> {
         &self,
         pack: Option<CommandPosition>,
         after: Option<&TieredBlock>,
-    ) -> Result<AsOf<Vec<TieredBlock>>, RowError> {
+    ) -> Result<ValueAtLogPosition<Vec<TieredBlock>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
+        Ok(ValueAtLogPosition { position, value: contents_in(view.as_ref(), keys, pack, after)? })
     }
 
     /// For each block that may be evicted, the entry that must first be compacted out of the log.
     ///
     /// Such a block is in a [trusted](BucketTier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
-    pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
+    pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, ReadRowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
         let tier: Option<BucketTier> = cold_record_in(view, &keys.first(RecordKind::Tier))?;
@@ -106,16 +106,19 @@ impl<T: Table> CatalogReader<T> {
         names.iter().map(needed).collect()
     }
 
-    fn record<R: DeserializeOwned>(&self, key: impl FnOnce(KeySpace) -> Vec<u8>) -> Result<AsOf<Option<R>>, RowError> {
+    fn record<R: DeserializeOwned>(
+        &self,
+        key: impl FnOnce(KeySpace) -> Vec<u8>,
+    ) -> Result<ValueAtLogPosition<Option<R>>, ReadRowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: cold_record_in(view.as_ref(), &key(keys))? })
+        Ok(ValueAtLogPosition { position, value: cold_record_in(view.as_ref(), &key(keys))? })
     }
 }
 
 impl CatalogExport<'_> {
     /// Prepends a block's location, if it has one, to its encoded `BlockRefs`.
-    pub(crate) fn add_location(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
+    pub(crate) fn add_location(&self, tier: &BucketTier, row: &mut SnapshotExportRow) -> Result<(), ReadRowError> {
         let view = self.view.as_ref();
         let keys = self.keys;
         let Some(location) = cold_record_in(view, &keys.location(&row.multihash))? else { return Ok(()) };
@@ -129,17 +132,17 @@ impl CatalogExport<'_> {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn queued(&self, after: Option<&TieredBlock>) -> Result<Vec<TieredBlock>, RowError> {
+    pub fn queued(&self, after: Option<&TieredBlock>) -> Result<Vec<TieredBlock>, ReadRowError> {
         contents_in(self.view.as_ref(), self.keys, None, after)
     }
 }
 
-fn is_trusted(view: &dyn View, keys: KeySpace, tier: &BucketTier, pack: CommandPosition) -> Result<bool, RowError> {
+fn is_trusted(view: &dyn View, keys: KeySpace, tier: &BucketTier, pack: CommandPosition) -> Result<bool, ReadRowError> {
     Ok(cold_record_in(view, &keys.pack(pack))?.is_some_and(|pack| tier.trusts(&pack)))
 }
 
 /// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.
-fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<bool, RowError> {
+fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<bool, ReadRowError> {
     if row_in(view, keys, name)?.is_none() {
         return Ok(false);
     }
@@ -151,9 +154,9 @@ fn contents_in(
     keys: KeySpace,
     pack: Option<CommandPosition>,
     after: Option<&TieredBlock>,
-) -> Result<Vec<TieredBlock>, RowError> {
+) -> Result<Vec<TieredBlock>, ReadRowError> {
     let all = keys.contents_of(pack);
     let first = after.map_or_else(|| all.clone(), |after| behind(after.key(keys)));
     let pairs = scan(view, &first, &after_prefix(all), LIST_LIMIT_MAX)?;
-    pairs.iter().map(|pair| TieredBlock::decode(keys, pair).map_err(|source| RowError::Bucket { source })).collect()
+    pairs.iter().map(|pair| TieredBlock::decode(keys, pair).map_err(|source| ReadRowError::Bucket { source })).collect()
 }

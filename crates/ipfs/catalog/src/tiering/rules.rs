@@ -3,21 +3,25 @@
 use blockraft_types::ChainDigest;
 
 use crate::commands::names::Names;
-use crate::dag::dag_run::DagRun;
+use crate::dag::dag_run::DagRecordOverlay;
 use crate::outcomes::dag_outcome::DagOutcome;
-use crate::storage::consistent_view::RowError;
-use crate::tiering::command::{BlockOffsets, ColdChange, ColdCommand};
+use crate::storage::consistent_view::ReadRowError;
+use crate::tiering::command::{BlockOffsets, TieringChange, TieringCommand};
 use crate::tiering::command_position::CommandPosition;
-use crate::tiering::history::{HistoryChange, RestorePoint, RestorePointHistory};
+use crate::tiering::history::{RestorePoint, RestorePointHistory, RestorePointHistoryChange};
 use crate::tiering::location::TierLocation;
-use crate::tiering::pack::{BlockTotals, Epoch, PackRecord, PackState};
-use crate::tiering::prefix_claim::PrefixClaim;
-use crate::tiering::run::ColdRun;
+use crate::tiering::pack::{BlockTotals, ClusterHistoryEpoch, PackRecord, PackState};
+use crate::tiering::prefix_claim::BucketPrefixClaim;
+use crate::tiering::run::TieringRecordOverlay;
 use crate::tiering::tier::{BucketTier, CHECKPOINTS_MAX, Checkpoint, CheckpointState, REPORTS_MAX, TierPhase};
 
-impl ColdRun {
-    pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<DagOutcome, RowError> {
-        if let ColdChange::Locate(_, BlockOffsets(blocks)) = &command.change {
+impl TieringRecordOverlay {
+    pub(crate) fn obey(
+        &mut self,
+        dag: &mut DagRecordOverlay<'_>,
+        command: TieringCommand,
+    ) -> Result<DagOutcome, ReadRowError> {
+        if let TieringChange::Locate(_, BlockOffsets(blocks)) = &command.change {
             dag.look_ahead(blocks.iter().map(|(name, _)| *name).collect());
         }
         let stamp = self.now;
@@ -36,16 +40,20 @@ impl ColdRun {
         let Some(tier) = self.tier.as_mut().filter(|tier| tier.is_in_use()) else { return };
         let [a, b, c, d, ..] = *chain.as_bytes();
         tier.former.append(&mut tier.adopted);
-        tier.former.push(core::mem::replace(&mut tier.epoch, Epoch(u32::from_le_bytes([a, b, c, d]))));
+        tier.former.push(core::mem::replace(&mut tier.epoch, ClusterHistoryEpoch(u32::from_le_bytes([a, b, c, d]))));
         tier.is_in_doubt = true;
         tier.purge_wanted = tier.purged;
         tier.checkpoint_wanted = self.now;
     }
 
     /// Executes the command. Returns false if it is rejected.
-    fn carry_out(&mut self, dag: &DagRun<'_>, ColdCommand { tier: id, change }: ColdCommand) -> Result<bool, RowError> {
+    fn carry_out(
+        &mut self,
+        dag: &DagRecordOverlay<'_>,
+        TieringCommand { tier: id, change }: TieringCommand,
+    ) -> Result<bool, ReadRowError> {
         let now = self.now;
-        if let ColdChange::Propose(address) = change {
+        if let TieringChange::Propose(address) = change {
             let is_free = self.tier.as_ref().is_none_or(|tier| !tier.is_in_use());
             if is_free {
                 self.tier = Some(BucketTier { id, address, since: now, ..BucketTier::default() });
@@ -54,42 +62,43 @@ impl ColdRun {
         }
         let Some(tier) = self.tier.as_mut().filter(|tier| tier.id == id) else { return Ok(false) };
         match (change, tier.phase) {
-            (ColdChange::Report(since, report), _) if since == tier.since => {
+            (TieringChange::Report(since, report), _) if since == tier.since => {
                 tier.reports.retain(|other| other.node != report.node);
                 tier.reports.push(report);
                 tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
             }
-            (ColdChange::BeginMove { folder: dir, id, address }, TierPhase::Attached) if id != tier.id => {
+            (TieringChange::BeginMove { folder: dir, id, address }, TierPhase::Attached) if id != tier.id => {
                 tier.ask_anew(TierPhase::Attached, now);
-                tier.change_history(HistoryChange::Keep, now);
-                tier.tenure.get_or_insert(PrefixClaim { folder: dir, ..PrefixClaim::default() }).destination =
-                    Some((id, address));
+                tier.change_history(RestorePointHistoryChange::Keep, now);
+                tier.tenure
+                    .get_or_insert(BucketPrefixClaim { folder: dir, ..BucketPrefixClaim::default() })
+                    .destination = Some((id, address));
             }
-            (ColdChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
+            (TieringChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
                 // With the new id, commands from background tasks that still write to the old prefix are rejected.
                 let Some(moved) = tier.moved() else { return Ok(false) };
                 *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
                 tier.reports.iter_mut().for_each(|report| report.trouble = None);
             }
-            (ColdChange::Attach(since), TierPhase::Attached) if since == tier.since && tier.is_moving() => {
+            (TieringChange::Attach(since), TierPhase::Attached) if since == tier.since && tier.is_moving() => {
                 tier.ask_anew(TierPhase::Attached, now);
             }
-            (ColdChange::Attach(since), TierPhase::Probing | TierPhase::Attached) if since == tier.since => {
+            (TieringChange::Attach(since), TierPhase::Probing | TierPhase::Attached) if since == tier.since => {
                 tier.phase = TierPhase::Attached;
             }
-            (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => {
+            (TieringChange::Attach(since), TierPhase::Detaching) if since == tier.since => {
                 tier.ask_anew(TierPhase::Attached, now);
             }
-            (ColdChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
-            (ColdChange::BeginDetach, TierPhase::Detaching) => {}
-            (ColdChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached)
+            (TieringChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
+            (TieringChange::BeginDetach, TierPhase::Detaching) => {}
+            (TieringChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached)
                 if since == tier.since =>
             {
                 let address = core::mem::take(&mut tier.address);
                 self.wipe(BucketTier { id, address, since, phase: TierPhase::Detached, ..BucketTier::default() });
             }
             _ if tier.is_moving() => return Ok(false),
-            (ColdChange::MarkDamaged(pack), TierPhase::Attached | TierPhase::Detaching) => {
+            (TieringChange::MarkDamaged(pack), TierPhase::Attached | TierPhase::Detaching) => {
                 return self.change_pack(dag, pack, |pack, _| Some(PackRecord { is_damaged: true, ..pack }));
             }
             (change, TierPhase::Attached) => return self.carry_out_attached(dag, change),
@@ -98,29 +107,29 @@ impl ColdRun {
         Ok(true)
     }
 
-    fn carry_out_attached(&mut self, dag: &DagRun<'_>, change: ColdChange) -> Result<bool, RowError> {
+    fn carry_out_attached(&mut self, dag: &DagRecordOverlay<'_>, change: TieringChange) -> Result<bool, ReadRowError> {
         let now = self.now;
         let Some(tier) = &mut self.tier else { return Ok(false) };
         match change {
-            ColdChange::Enqueue(names, through) => {
+            TieringChange::Enqueue(names, through) => {
                 tier.backfill = tier.backfill.max(through);
                 self.backfill(dag, &names)?;
             }
-            ColdChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
+            TieringChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
                 let pack = PackRecord::open((tier.epoch, now, nonce), length, written, time);
                 self.replace_pack(None, Some(pack));
             }
-            ColdChange::TakeOver { folder: dir, holder, epoch, former, time }
+            TieringChange::TakeOver { folder: dir, holder, epoch, former, time }
                 if tier.packs == 0 && !former.contains(&epoch) =>
             {
                 tier.checkpoint_time = time;
-                tier.change_history(HistoryChange::Keep, now);
-                tier.tenure = Some(PrefixClaim { folder: dir, holder: Some(holder), destination: None });
+                tier.change_history(RestorePointHistoryChange::Keep, now);
+                tier.tenure = Some(BucketPrefixClaim { folder: dir, holder: Some(holder), destination: None });
                 tier.epoch = epoch;
                 tier.former = former;
                 tier.checkpoint_wanted = now;
             }
-            ColdChange::Inherit { id, epoch, nonce, length, written, time }
+            TieringChange::Inherit { id, epoch, nonce, length, written, time }
                 if id > CommandPosition::ZERO && id < now =>
             {
                 if self.pack(dag.view(), id)?.is_some() {
@@ -128,33 +137,33 @@ impl ColdRun {
                 }
                 self.replace_pack(None, Some(PackRecord::open((epoch, id, nonce), length, written, time)));
             }
-            ColdChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
-            ColdChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
-            ColdChange::MarkChecked(pack, checked) => {
+            TieringChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
+            TieringChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
+            TieringChange::MarkChecked(pack, checked) => {
                 return self.change_pack(dag, pack, |pack, _| Some(PackRecord { checked, ..pack }));
             }
-            ColdChange::Condemn(pack, time) => {
+            TieringChange::Condemn(pack, time) => {
                 return self.change_pack(dag, pack, |pack, tier| {
                     let is_unused = pack.state == PackState::Sealed && pack.live.blocks == 0;
                     (is_unused && !tier.holds(&pack))
                         .then_some(PackRecord { state: PackState::Condemned { time }, ..pack })
                 });
             }
-            ColdChange::Forget(pack) => match self.pack(dag.view(), pack)? {
+            TieringChange::Forget(pack) => match self.pack(dag.view(), pack)? {
                 Some(PackRecord { state: PackState::Open | PackState::Sealed, .. }) => return Ok(false),
                 condemned => self.replace_pack(condemned, None),
             },
-            ColdChange::WantPurge if tier.former.is_empty() => tier.purge_wanted = now,
-            ColdChange::EndPurge(wanted) if wanted == tier.purge_wanted => tier.purged = wanted,
-            ColdChange::Surveyed(epoch) if epoch == tier.epoch => tier.is_in_doubt = false,
-            ColdChange::Adopt => tier.adopted.append(&mut tier.former),
-            ColdChange::History(change) => return Ok(tier.change_history(change, now)),
+            TieringChange::WantPurge if tier.former.is_empty() => tier.purge_wanted = now,
+            TieringChange::EndPurge(wanted) if wanted == tier.purge_wanted => tier.purged = wanted,
+            TieringChange::Surveyed(epoch) if epoch == tier.epoch => tier.is_in_doubt = false,
+            TieringChange::Adopt => tier.adopted.append(&mut tier.former),
+            TieringChange::History(change) => return Ok(tier.change_history(change, now)),
             change => return Ok(tier.change_checkpoints(&change, now)),
         }
         Ok(true)
     }
 
-    fn backfill(&mut self, dag: &DagRun<'_>, names: &Names) -> Result<(), RowError> {
+    fn backfill(&mut self, dag: &DagRecordOverlay<'_>, names: &Names) -> Result<(), ReadRowError> {
         for name in names.as_slice() {
             if let Some(row) = dag.row(name)?
                 && self.location(dag.view(), name)?.is_none()
@@ -168,10 +177,10 @@ impl ColdRun {
     /// Moves the blocks that are still visible into an open pack.
     fn locate(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         id: CommandPosition,
         BlockOffsets(blocks): BlockOffsets,
-    ) -> Result<bool, RowError> {
+    ) -> Result<bool, ReadRowError> {
         let view = dag.view();
         let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
         let mut after = PackRecord { is_verified: true, ..before };
@@ -201,10 +210,10 @@ impl ColdRun {
     /// Updates a pack's record. Returns false if the pack doesn't exist, or `change` returns no new record.
     fn change_pack(
         &mut self,
-        dag: &DagRun<'_>,
+        dag: &DagRecordOverlay<'_>,
         id: CommandPosition,
         change: impl FnOnce(PackRecord, &BucketTier) -> Option<PackRecord>,
-    ) -> Result<bool, RowError> {
+    ) -> Result<bool, ReadRowError> {
         let before = self.pack(dag.view(), id)?;
         let Some(after) = before.zip(self.tier.as_ref()).and_then(|(pack, tier)| change(pack, tier)) else {
             return Ok(false);
@@ -216,7 +225,7 @@ impl ColdRun {
 
 impl PackRecord {
     fn open(
-        (epoch, id, nonce): (Epoch, CommandPosition, u32),
+        (epoch, id, nonce): (ClusterHistoryEpoch, CommandPosition, u32),
         length: u32,
         written: BlockTotals,
         checked: u64,
@@ -256,11 +265,11 @@ impl BucketTier {
     }
 
     /// Applies `change` if it concerns checkpoints. Returns whether it was applied.
-    fn change_checkpoints(&mut self, change: &ColdChange, now: CommandPosition) -> bool {
+    fn change_checkpoints(&mut self, change: &TieringChange, now: CommandPosition) -> bool {
         use CheckpointState::{Complete, Dropped, Open, Published};
         match *change {
-            ColdChange::WantCheckpoint => self.checkpoint_wanted = now,
-            ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
+            TieringChange::WantCheckpoint => self.checkpoint_wanted = now,
+            TieringChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
                 self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
                 let time = self.checkpoint_time;
                 let epoch = self.epoch;
@@ -272,23 +281,23 @@ impl BucketTier {
                     state: Open,
                 });
             }
-            ColdChange::CompleteCheckpoint(begun, through) => {
+            TieringChange::CompleteCheckpoint(begun, through) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
                 checkpoint.state = Complete;
                 checkpoint.through = through;
             }
-            ColdChange::PublishCheckpoint(begun) => {
+            TieringChange::PublishCheckpoint(begun) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Complete, Published]) else { return false };
                 checkpoint.state = Published;
             }
-            ColdChange::DropCheckpoint(begun) => {
+            TieringChange::DropCheckpoint(begun) => {
                 // The manifest of a complete checkpoint may arrive at any time, and must not be the newest then.
                 let has_successor = self.published().any(|other| begun < other.begun);
                 let states: &[_] = if has_successor { &[Open, Complete, Published, Dropped] } else { &[Open, Dropped] };
                 let Some(checkpoint) = self.checkpoint(begun, states) else { return false };
                 checkpoint.state = Dropped;
             }
-            ColdChange::ForgetCheckpoint(begun) => {
+            TieringChange::ForgetCheckpoint(begun) => {
                 self.checkpoints.retain(|checkpoint| checkpoint.begun != begun || checkpoint.state != Dropped);
             }
             _ => return false,
@@ -297,10 +306,10 @@ impl BucketTier {
     }
 
     /// Applies `change` to the restore points. Returns whether it was applied.
-    fn change_history(&mut self, change: HistoryChange, now: CommandPosition) -> bool {
+    fn change_history(&mut self, change: RestorePointHistoryChange, now: CommandPosition) -> bool {
         let next_time = self.checkpoint_time.saturating_add(1);
         let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);
-        if change == HistoryChange::Keep {
+        if change == RestorePointHistoryChange::Keep {
             let start = RestorePoint::new(now, next_time, next_time);
             self.history.get_or_insert_with(|| RestorePointHistory {
                 oldest: start,
@@ -310,18 +319,20 @@ impl BucketTier {
         }
         let Some(history) = &mut self.history else { return false };
         match change {
-            HistoryChange::Keep => {}
-            HistoryChange::Want => history.wanted = now,
-            HistoryChange::SetStopping(node, is_stopping) => history.set_stopping(node, is_stopping),
-            HistoryChange::Begin(time, base) if history.begun.base <= base => {
+            RestorePointHistoryChange::Keep => {}
+            RestorePointHistoryChange::Want => history.wanted = now,
+            RestorePointHistoryChange::SetStopping(node, is_stopping) => history.set_stopping(node, is_stopping),
+            RestorePointHistoryChange::Begin(time, base) if history.begun.base <= base => {
                 self.checkpoint_time = time.max(next_time);
                 history.begun = RestorePoint::new(now, self.checkpoint_time, base);
             }
-            HistoryChange::Share(begun, base) if history.begun.base <= base && latest == Some(begun) => {
+            RestorePointHistoryChange::Share(begun, base) if history.begun.base <= base && latest == Some(begun) => {
                 history.begun = RestorePoint::new(begun, self.checkpoint_time, base);
             }
-            HistoryChange::Publish(begun) if begun == history.begun.stamp => history.newest = history.begun,
-            HistoryChange::Expire(point) if (history.oldest.time..=history.newest.time).contains(&point.time) => {
+            RestorePointHistoryChange::Publish(begun) if begun == history.begun.stamp => history.newest = history.begun,
+            RestorePointHistoryChange::Expire(point)
+                if (history.oldest.time..=history.newest.time).contains(&point.time) =>
+            {
                 history.oldest = point;
             }
             _ => return false,

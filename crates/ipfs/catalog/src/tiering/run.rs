@@ -5,7 +5,7 @@ use blockraft_table::table::{Change, View};
 use serde::de::DeserializeOwned;
 
 use crate::audit::underflows::UnderflowCount;
-use crate::storage::consistent_view::RowError;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::RecordOverlay;
 use crate::storage::record::{decode, encode};
@@ -15,7 +15,7 @@ use crate::tiering::pack::PackRecord;
 use crate::tiering::tier::BucketTier;
 
 /// The records of a bucket on top of a view of the table. Every method keeps the totals correct.
-pub(crate) struct ColdRun {
+pub(crate) struct TieringRecordOverlay {
     keys: KeySpace,
     pub(super) tier: Option<BucketTier>,
     /// The position of the current command.
@@ -26,7 +26,7 @@ pub(crate) struct ColdRun {
     pub(crate) underflows: UnderflowCount,
 }
 
-impl ColdRun {
+impl TieringRecordOverlay {
     pub(crate) fn on(keys: KeySpace, tier: Option<BucketTier>) -> Self {
         Self {
             keys,
@@ -58,7 +58,7 @@ impl ColdRun {
     }
 
     /// Records that an entry has put a block that was already visible. The members need their copies for that entry.
-    pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), RowError> {
+    pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), ReadRowError> {
         if let Some(TierLocation::Packed { pack, offset, .. }) = self.location(view, name)? {
             self.records.set(
                 self.keys.location(name),
@@ -69,7 +69,12 @@ impl ColdRun {
     }
 
     /// Removes a block from its location, if it has one.
-    pub(crate) fn remove_location(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
+    pub(crate) fn remove_location(
+        &mut self,
+        view: &dyn View,
+        name: Multihash,
+        length: u32,
+    ) -> Result<(), ReadRowError> {
         let Some(location) = self.location(view, &name)? else { return Ok(()) };
         self.vacate(view, name, length, location)
     }
@@ -81,7 +86,7 @@ impl ColdRun {
         name: Multihash,
         length: u32,
         location: TierLocation,
-    ) -> Result<(), RowError> {
+    ) -> Result<(), ReadRowError> {
         self.records.remove(self.keys.location(&name));
         self.records.remove(location.of(name, length).key(self.keys));
         match location {
@@ -111,11 +116,11 @@ impl ColdRun {
         self.records.set(location.of(name, length).key(self.keys), encode(&length));
     }
 
-    pub(super) fn location(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, RowError> {
+    pub(super) fn location(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, ReadRowError> {
         if self.is_in_use() { self.record(view, &self.keys.location(name)) } else { Ok(None) }
     }
 
-    pub(super) fn pack(&self, view: &dyn View, id: CommandPosition) -> Result<Option<PackRecord>, RowError> {
+    pub(super) fn pack(&self, view: &dyn View, id: CommandPosition) -> Result<Option<PackRecord>, ReadRowError> {
         self.record(view, &self.keys.pack(id))
     }
 
@@ -169,11 +174,11 @@ impl ColdRun {
         self.tier.as_ref().is_some_and(BucketTier::is_in_use)
     }
 
-    fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+    fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, ReadRowError> {
         let record = match self.is_wiped {
             true => self.records.changed(key),
-            false => self.records.get(view, key).map_err(|source| RowError::Table { source })?,
+            false => self.records.get(view, key).map_err(|source| ReadRowError::Table { source })?,
         };
-        record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
+        record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Bucket { source })
     }
 }

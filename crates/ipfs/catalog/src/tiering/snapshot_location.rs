@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::storage::record::{DecodeRecordError, encode_as};
 use crate::tiering::location::TierLocation;
 
-/// Whether the receiver of a row with these [block refs](crate::ExportRow::block_refs) may do without the block's
+/// Whether the receiver of a row with these [block refs](crate::SnapshotExportRow::block_refs) may do without the block's
 /// bytes.
 #[must_use]
 pub fn is_left_in_bucket(block_refs: &[u8]) -> bool {

@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::pins::label::Label;
 use crate::tiering::command_position::CommandPosition;
 use crate::tiering::history::RestorePointHistory;
-use crate::tiering::pack::{BlockTotals, Epoch, PackRecord};
-use crate::tiering::prefix_claim::PrefixClaim;
+use crate::tiering::pack::{BlockTotals, ClusterHistoryEpoch, PackRecord};
+use crate::tiering::prefix_claim::BucketPrefixClaim;
 
 /// The bucket of a cluster, with its totals and checkpoints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,11 +27,11 @@ pub struct BucketTier {
     /// The progress of queueing the blocks that were stored before the bucket was attached.
     pub backfill: BackfillProgress,
     /// The present epoch.
-    pub epoch: Epoch,
+    pub epoch: ClusterHistoryEpoch,
     /// Earlier epochs, whose objects another history may still use. Each ended in a forced recovery or a takeover.
-    pub former: Vec<Epoch>,
+    pub former: Vec<ClusterHistoryEpoch>,
     /// Earlier epochs that an operator declared ended.
-    pub adopted: Vec<Epoch>,
+    pub adopted: Vec<ClusterHistoryEpoch>,
     /// Whether the packs have yet to be compared with the bucket, after a forced recovery.
     pub is_in_doubt: bool,
     /// The blocks that wait for a pack.
@@ -62,7 +62,7 @@ pub struct BucketTier {
     /// The S3 prefix after a takeover or a move. It can be set only if `history` is, because the fields are decoded by
     /// position.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
-    pub tenure: Option<PrefixClaim>,
+    pub tenure: Option<BucketPrefixClaim>,
 }
 
 /// Whether a bucket is in use.
@@ -113,7 +113,7 @@ pub struct Checkpoint {
     /// Seconds since 1970; greater than in any earlier checkpoint.
     pub time: u64,
     /// The epoch of the checkpoint.
-    pub epoch: Epoch,
+    pub epoch: ClusterHistoryEpoch,
     /// The checkpoint's lifecycle state.
     pub state: CheckpointState,
 }
@@ -140,7 +140,7 @@ impl BucketTier {
 
     /// Whether the cluster may remove objects of `epoch`.
     #[must_use]
-    pub fn owns(&self, epoch: Epoch) -> bool {
+    pub fn owns(&self, epoch: ClusterHistoryEpoch) -> bool {
         epoch == self.epoch || self.adopted.contains(&epoch)
     }
 

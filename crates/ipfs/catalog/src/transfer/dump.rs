@@ -20,28 +20,30 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
 use crate::references::reference::Reference;
-use crate::references::reserved::{OnRestore, Reserved};
-use crate::storage::consistent_view::RowError;
+use crate::references::reserved::{ReferenceRestorePolicy, ReservedReferenceKind};
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::{DecodeRecordError, decode, encode};
 use crate::storage::row::{BlockRecord, CatalogState};
 use crate::transfer::pin_records::PinRecord;
-use crate::transfer::snapshot::{CatalogExport, ExportRow, SnapshotImportError, SnapshotImporter, SnapshotManifest};
+use crate::transfer::snapshot::{
+    CatalogExport, SnapshotExportRow, SnapshotImportError, SnapshotImporter, SnapshotManifest,
+};
 
 /// A page of a dump.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DumpPage(pub(crate) PageContent);
+pub struct DumpPage(pub(crate) DumpPageContent);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum PageContent {
+pub(crate) enum DumpPageContent {
     State(CatalogState),
-    Rows(Vec<ExportRow>),
+    Rows(Vec<SnapshotExportRow>),
     Records(Vec<PinRecord>),
     /// The names of changed records, each with its value unless it was removed. Only increments have such pages.
     Changes(Vec<(Bytes, Option<Bytes>)>),
 }
 
-/// The stored form of [`PageContent`].
+/// The stored form of [`DumpPageContent`].
 #[derive(Serialize, Deserialize)]
 enum StoredPageContent<'a> {
     State(CatalogState),
@@ -79,22 +81,22 @@ enum DumpCursor {
 
 impl CatalogExport<'_> {
     /// The pages of the dump, in order. The sequence ends after the first error.
-    pub fn dump(&self) -> impl Iterator<Item = Result<DumpPage, RowError>> {
+    pub fn dump(&self) -> impl Iterator<Item = Result<DumpPage, ReadRowError>> {
         let mut cursor = Some(DumpCursor::State);
         core::iter::from_fn(move || {
             let read = match cursor.take()? {
-                DumpCursor::State => Ok((PageContent::State(self.manifest().state), Some(DumpCursor::Rows(None)))),
+                DumpCursor::State => Ok((DumpPageContent::State(self.manifest().state), Some(DumpCursor::Rows(None)))),
                 DumpCursor::Rows(after) => self.rows_without_locations(after, LIST_LIMIT_MAX).map(|page| {
                     let next =
                         if page.next.is_some() { DumpCursor::Rows(page.next) } else { DumpCursor::Records(None) };
-                    (PageContent::Rows(page.rows), Some(next))
+                    (DumpPageContent::Rows(page.rows), Some(next))
                 }),
                 DumpCursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
                     // The records of a bucket come last.
                     let tier = page.records.iter().position(|record| *record.name == [RecordKind::Tier.name()]);
                     page.records.truncate(tier.unwrap_or(usize::MAX));
                     let next = page.next.filter(|_| tier.is_none());
-                    (PageContent::Records(page.records), next.map(|next| DumpCursor::Records(Some(next))))
+                    (DumpPageContent::Records(page.records), next.map(|next| DumpCursor::Records(Some(next))))
                 }),
             };
             Some(read.map(|(content, next)| {
@@ -110,14 +112,14 @@ impl DumpPage {
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let stored = match &self.0 {
-            PageContent::State(state) => StoredPageContent::State(*state),
-            PageContent::Changes(all) => {
+            DumpPageContent::State(state) => StoredPageContent::State(*state),
+            DumpPageContent::Changes(all) => {
                 StoredPageContent::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect())
             }
-            PageContent::Rows(rows) => {
+            DumpPageContent::Rows(rows) => {
                 StoredPageContent::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.block_refs)).collect())
             }
-            PageContent::Records(all) => {
+            DumpPageContent::Records(all) => {
                 StoredPageContent::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
             }
         };
@@ -129,29 +131,33 @@ impl DumpPage {
     /// # Errors
     /// The bytes aren't a page, or were written by a newer release.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeRecordError> {
-        let row = |(multihash, row, block_refs)| ExportRow { multihash, row, block_refs: bytes.slice_ref(block_refs) };
+        let row = |(multihash, row, block_refs)| SnapshotExportRow {
+            multihash,
+            row,
+            block_refs: bytes.slice_ref(block_refs),
+        };
         let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };
         Ok(Self(match decode(bytes)? {
-            StoredPageContent::State(state) => PageContent::State(state),
+            StoredPageContent::State(state) => DumpPageContent::State(state),
             StoredPageContent::Changes(all) => {
                 let part = |part| bytes.slice_ref(part);
-                PageContent::Changes(all.into_iter().map(|(name, new)| (part(name), new.map(part))).collect())
+                DumpPageContent::Changes(all.into_iter().map(|(name, new)| (part(name), new.map(part))).collect())
             }
-            StoredPageContent::Rows(rows) => PageContent::Rows(rows.into_iter().map(row).collect()),
-            StoredPageContent::Records(records) => PageContent::Records(records.into_iter().map(record).collect()),
+            StoredPageContent::Rows(rows) => DumpPageContent::Rows(rows.into_iter().map(row).collect()),
+            StoredPageContent::Records(records) => DumpPageContent::Records(records.into_iter().map(record).collect()),
         }))
     }
 
     /// The position and the totals of the dump, which the first page has.
     #[must_use]
     pub const fn state(&self) -> Option<CatalogState> {
-        if let PageContent::State(state) = self.0 { Some(state) } else { None }
+        if let DumpPageContent::State(state) = self.0 { Some(state) } else { None }
     }
 
     /// The rows on this page. All rows of a dump are in the order of their multihashes.
     #[must_use]
-    pub fn rows(&self) -> &[ExportRow] {
-        if let PageContent::Rows(rows) = &self.0 { rows } else { &[] }
+    pub fn rows(&self) -> &[SnapshotExportRow] {
+        if let DumpPageContent::Rows(rows) = &self.0 { rows } else { &[] }
     }
 
     /// The complete pins on this page, without those of MFS and of denylists.
@@ -194,7 +200,7 @@ impl DumpPage {
     }
 
     fn records(&self, kind: RecordKind) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let records = if let PageContent::Records(records) = &self.0 { records.as_slice() } else { &[] };
+        let records = if let DumpPageContent::Records(records) = &self.0 { records.as_slice() } else { &[] };
         records.iter().filter_map(move |record| Some((record.name.strip_prefix(&[kind.name()])?, &*record.value)))
     }
 }
@@ -220,12 +226,12 @@ impl<T: Table> DumpImporter<T> {
     /// See [`SnapshotImportError`].
     pub fn put(&mut self, page: &DumpPage) -> Result<(), SnapshotImportError> {
         match &page.0 {
-            PageContent::State(state) => {
+            DumpPageContent::State(state) => {
                 self.state.replace(*state).map_or(Ok(()), |_| Err(SnapshotImportError::OutOfOrder))
             }
-            PageContent::Rows(rows) => self.importer.put(rows, false),
-            PageContent::Changes(_) => Err(SnapshotImportError::OutOfOrder),
-            PageContent::Records(records) => {
+            DumpPageContent::Rows(rows) => self.importer.put(rows, false),
+            DumpPageContent::Changes(_) => Err(SnapshotImportError::OutOfOrder),
+            DumpPageContent::Records(records) => {
                 if !core::mem::replace(&mut self.has_all_rows, true) {
                     self.importer.put(&[], true)?;
                 }
@@ -246,11 +252,11 @@ impl<T: Table> DumpImporter<T> {
         self.importer.seal(&SnapshotManifest { state, membership: None })?;
         self.importer.remove_below(RecordKind::Ledger, &[CLOCKS])?;
         let remove = |prefix: &str| self.importer.remove_below(RecordKind::References, prefix.as_bytes());
-        OnRestore::Dropped.prefixes().try_for_each(remove)?;
+        ReferenceRestorePolicy::Dropped.prefixes().try_for_each(remove)?;
         left_out.iter().copied().try_for_each(remove)?;
         Ok(state)
     }
 }
 
 /// The reference whose [record](crate::ReferenceTarget::record) is the time of the last backup, in seconds since 1970.
-pub const LAST_BACKUP: &str = Reserved::LastBackup.prefix();
+pub const LAST_BACKUP: &str = ReservedReferenceKind::LastBackup.prefix();

@@ -8,14 +8,14 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::LogIndex;
 use bytes::Bytes;
 
-use crate::storage::consistent_view::{RowError, block_refs_in, row_in};
+use crate::storage::consistent_view::{ReadRowError, block_refs_in, row_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::{DecodeRecordError, decode, encode};
 use crate::storage::row::{BlockRecord, CatalogState};
-use crate::transfer::dump::{DumpPage, PageContent};
+use crate::transfer::dump::{DumpPage, DumpPageContent};
 use crate::transfer::journal::{self, rank};
 use crate::transfer::pin_records::{PAGE_BYTES_MAX, PinRecord};
-use crate::transfer::snapshot::{CatalogExport, ExportRow};
+use crate::transfer::snapshot::{CatalogExport, SnapshotExportRow};
 
 /// Produces the pages of a full dump by merging *layers*: a dump, and the increments over it. Holds a page of each
 /// layer.
@@ -28,7 +28,7 @@ pub struct DumpMerger {
     headless: Vec<usize>,
     last: Option<RankedKey>,
     state: Option<CatalogState>,
-    rows: Vec<ExportRow>,
+    rows: Vec<SnapshotExportRow>,
     records: Vec<PinRecord>,
     page_bytes: usize,
     has_ended: bool,
@@ -36,7 +36,7 @@ pub struct DumpMerger {
 
 /// The result of one step of a [`DumpMerger`].
 #[derive(Debug)]
-pub enum MergeStep {
+pub enum DumpMergeStep {
     /// The merge waits to be [fed](DumpMerger::feed) from this layer. The dump is layer 0.
     Needs(usize),
     /// The next page of the result.
@@ -50,8 +50,8 @@ type RankedKey = (usize, Bytes);
 
 impl CatalogExport<'_> {
     /// The pages of the increment over the state at `since`. The sequence ends after the first error, which is
-    /// [`RowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
-    pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, RowError>> {
+    /// [`ReadRowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
+    pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, ReadRowError>> {
         let mut names = BTreeSet::new();
         let mut after = None;
         let mut has_more = true;
@@ -70,14 +70,14 @@ impl CatalogExport<'_> {
                 bytes += name.len() + value.as_ref().map_or(0, Vec::len);
                 changes.push((name, value.map(Bytes::from)));
             }
-            Ok((!changes.is_empty()).then_some(DumpPage(PageContent::Changes(changes))))
+            Ok((!changes.is_empty()).then_some(DumpPage(DumpPageContent::Changes(changes))))
         };
-        let state = Ok(DumpPage(PageContent::State(self.manifest().state)));
+        let state = Ok(DumpPage(DumpPageContent::State(self.manifest().state)));
         core::iter::successors(Some(state), move |page| if page.is_ok() { next().transpose() } else { None })
     }
 
     /// The first changed names after `after`.
-    fn changed_names(&self, since: LogIndex, after: Option<&RankedKey>) -> Result<BTreeSet<RankedKey>, RowError> {
+    fn changed_names(&self, since: LogIndex, after: Option<&RankedKey>) -> Result<BTreeSet<RankedKey>, ReadRowError> {
         let mut names = BTreeSet::new();
         let reached = journal::read(self.view.as_ref(), self.keys, since, |name| {
             let name = rank(name).map(|rank| (rank, Bytes::copy_from_slice(name)));
@@ -86,18 +86,18 @@ impl CatalogExport<'_> {
                 names.pop_last();
             }
         })?;
-        if reached == self.manifest().state.position.index { Ok(names) } else { Err(RowError::NoState) }
+        if reached == self.manifest().state.position.index { Ok(names) } else { Err(ReadRowError::NoState) }
     }
 
-    fn value_of(&self, name: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
+    fn value_of(&self, name: &[u8]) -> Result<Option<Vec<u8>>, ReadRowError> {
         let view = self.view.as_ref();
         let keys = self.keys;
         let found = RecordKind::ALL.into_iter().find_map(|kind| Some((kind, name.strip_prefix(&[kind.name()])?)));
-        let (kind, key) = found.ok_or(RowError::Key { source: DecodeRecordError::Pin })?;
+        let (kind, key) = found.ok_or(ReadRowError::Key { source: DecodeRecordError::Pin })?;
         if kind != RecordKind::Rows {
-            return view.get(&[&keys.first(kind)[..], key].concat()).map_err(|source| RowError::Table { source });
+            return view.get(&[&keys.first(kind)[..], key].concat()).map_err(|source| ReadRowError::Table { source });
         }
-        let multihash = block_of(name).map_err(|source| RowError::Key { source })?;
+        let multihash = block_of(name).map_err(|source| ReadRowError::Key { source })?;
         let Some(row) = row_in(view, keys, &multihash)? else { return Ok(None) };
         let block_refs =
             block_refs_in(view, keys, &multihash)?.map(|block_refs| self.carried(multihash, block_refs)).transpose()?;
@@ -122,30 +122,30 @@ impl DumpMerger {
         }
     }
 
-    /// Takes the next page of the [needed](MergeStep::Needs) layer; `None` at its end.
+    /// Takes the next page of the [needed](DumpMergeStep::Needs) layer; `None` at its end.
     ///
     /// # Errors
     /// The page has a record of a newer release.
     pub fn feed(&mut self, page: Option<DumpPage>) -> Result<(), DecodeRecordError> {
         let Some((layer, DumpPage(content))) = self.headless.pop().zip(page) else { return Ok(()) };
         self.headless.push(layer);
-        let of_row = |ExportRow { multihash, row, block_refs }| {
+        let of_row = |SnapshotExportRow { multihash, row, block_refs }| {
             (
                 [&[RecordKind::Rows.name()], multihash.as_bytes()].concat().into(),
                 Some(encode(&(row, &*block_refs)).into()),
             )
         };
         let changes = match content {
-            PageContent::State(state) => {
+            DumpPageContent::State(state) => {
                 // The newest layer is fed first.
                 self.state.get_or_insert(state);
                 Vec::new()
             }
-            PageContent::Rows(rows) => rows.into_iter().map(of_row).collect(),
-            PageContent::Records(records) => {
+            DumpPageContent::Rows(rows) => rows.into_iter().map(of_row).collect(),
+            DumpPageContent::Records(records) => {
                 records.into_iter().map(|record| (record.name, Some(record.value))).collect()
             }
-            PageContent::Changes(changes) => changes,
+            DumpPageContent::Changes(changes) => changes,
         };
         for (name, value) in changes {
             self.layers[layer].push_back(((rank(&name).ok_or(DecodeRecordError::Pin)?, name), value));
@@ -157,25 +157,31 @@ impl DumpMerger {
     ///
     /// # Errors
     /// A row is malformed.
-    pub fn step(&mut self) -> Result<MergeStep, DecodeRecordError> {
+    pub fn step(&mut self) -> Result<DumpMergeStep, DecodeRecordError> {
         loop {
             while let Some(&layer) = self.headless.last() {
-                let Some((name, value)) = self.layers[layer].pop_front() else { return Ok(MergeStep::Needs(layer)) };
+                let Some((name, value)) = self.layers[layer].pop_front() else {
+                    return Ok(DumpMergeStep::Needs(layer));
+                };
                 self.heads.insert((name, Reverse(layer)), value);
                 self.headless.pop();
             }
             if let Some(content) = self.complete_page() {
                 self.page_bytes = 0;
-                return Ok(MergeStep::Page(DumpPage(content)));
+                return Ok(DumpMergeStep::Page(DumpPage(content)));
             }
-            let Some(((name, Reverse(layer)), value)) = self.heads.pop_first() else { return Ok(MergeStep::End) };
+            let Some(((name, Reverse(layer)), value)) = self.heads.pop_first() else { return Ok(DumpMergeStep::End) };
             self.headless.push(layer);
             let is_newest = self.last.replace(name.clone()).as_ref() != Some(&name);
             let ((rank, name), Some(value)) = (name, value.filter(|_| is_newest)) else { continue };
             self.page_bytes += name.len() + value.len();
             if rank == 0 {
                 let (row, block_refs): (BlockRecord, &[u8]) = decode(&value)?;
-                self.rows.push(ExportRow { multihash: block_of(&name)?, row, block_refs: value.slice_ref(block_refs) });
+                self.rows.push(SnapshotExportRow {
+                    multihash: block_of(&name)?,
+                    row,
+                    block_refs: value.slice_ref(block_refs),
+                });
             } else {
                 self.records.push(PinRecord { name, value });
             }
@@ -183,16 +189,16 @@ impl DumpMerger {
     }
 
     /// A dump ends with a page of records, even an empty one.
-    fn complete_page(&mut self) -> Option<PageContent> {
+    fn complete_page(&mut self) -> Option<DumpPageContent> {
         let next = self.heads.keys().next().map(|((rank, _), _)| *rank);
         let is_full = is_full(self.rows.len() + self.records.len(), self.page_bytes);
         if let Some(state) = self.state.take() {
-            Some(PageContent::State(state))
+            Some(DumpPageContent::State(state))
         } else if !self.rows.is_empty() {
-            (is_full || next != Some(0)).then(|| PageContent::Rows(core::mem::take(&mut self.rows)))
+            (is_full || next != Some(0)).then(|| DumpPageContent::Rows(core::mem::take(&mut self.rows)))
         } else {
             let is_last = next.is_none() && !core::mem::replace(&mut self.has_ended, true);
-            (is_full || is_last).then(|| PageContent::Records(core::mem::take(&mut self.records)))
+            (is_full || is_last).then(|| DumpPageContent::Records(core::mem::take(&mut self.records)))
         }
     }
 }

@@ -8,7 +8,7 @@ use blockraft_types::LogIndex;
 
 use crate::audit::names::AUDIT_ALARM;
 use crate::reader::CatalogReader;
-use crate::storage::consistent_view::{RowError, scan};
+use crate::storage::consistent_view::{ReadRowError, scan};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
 use crate::tiering::tier::BucketTier;
@@ -19,7 +19,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// The table can't be read.
-    pub fn knows_changes(&self, since: LogIndex) -> Result<bool, RowError> {
+    pub fn knows_changes(&self, since: LogIndex) -> Result<bool, ReadRowError> {
         let view = self.view();
         let mut names = 0;
         let (position, keys) = self.moment(view.as_ref())?;
@@ -54,7 +54,7 @@ pub(crate) fn read(
     keys: KeySpace,
     since: LogIndex,
     mut visit: impl FnMut(&[u8]),
-) -> Result<LogIndex, RowError> {
+) -> Result<LogIndex, ReadRowError> {
     let mut reached = since;
     let end = keys.journal(LogIndex(u64::MAX));
     loop {

@@ -3,16 +3,16 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
 
-use crate::owners::charges::{BlockCharges, CHARGED_BLOCKS, CHARGES};
-use crate::owners::pin_usage::{ROOT_SIZES, RootSizes};
+use crate::owners::charges::{BlockQuotaCharges, CHARGED_BLOCKS, CHARGES};
+use crate::owners::pin_usage::{ROOT_SIZES, RootPinSizeCounts};
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::uncharged_bytes::{BlockOrigin, GARBAGE, HAS_ORIGINS, ORIGINS, UNCHARGED, UnchargedBytes};
+use crate::owners::uncharged_bytes::{BytesOutsideQuota, GARBAGE, HAS_ORIGINS, ORIGINS, SoleUploaderRecord, UNCHARGED};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::{RecordCounts, TotalsRecord};
 use crate::references::reference::Reference;
-use crate::sharing::share::SharedHold;
-use crate::storage::consistent_view::RowError;
+use crate::sharing::share::DagNodeHoldRecord;
+use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
 use crate::tiering::pack::PackRecord;
@@ -39,7 +39,7 @@ pub struct PinRecordPage {
 
 /// The records that an importer has received.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReceivedRecords {
+pub(crate) struct ReceivedPinRecords {
     after: Option<(usize, Bytes)>,
     expected: Option<RecordCounts>,
     found: RecordCounts,
@@ -49,12 +49,17 @@ pub(crate) struct ReceivedRecords {
 
 impl PinRecordPage {
     /// At most `limit` records after the record with the name `after`.
-    pub(crate) fn read(view: &dyn View, keys: KeySpace, after: Option<&[u8]>, limit: usize) -> Result<Self, RowError> {
+    pub(crate) fn read(
+        view: &dyn View,
+        keys: KeySpace,
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<Self, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let (from, mut behind) = match after {
             None => (0, None),
             Some(after) => {
-                let (kind, key) = split_name(after).map_err(|source| RowError::Pin { source })?;
+                let (kind, key) = split_name(after).map_err(|source| ReadRowError::Pin { source })?;
                 (kind, Some([&keys.first(KINDS[kind])[..], key, &[0]].concat()))
             }
         };
@@ -65,7 +70,7 @@ impl PinRecordPage {
             let end = keys.end(kind);
             let first = behind.take().unwrap_or_else(|| start.clone());
             let range = KeyRange { first: &first, end: &end };
-            let pairs = view.scan(range, limit - records.len()).map_err(|source| RowError::Table { source })?;
+            let pairs = view.scan(range, limit - records.len()).map_err(|source| ReadRowError::Table { source })?;
             for (key, value) in pairs {
                 let name = [&[kind.name()], key.get(start.len()..).unwrap_or_default()].concat();
                 bytes += name.len() + value.len();
@@ -80,7 +85,7 @@ impl PinRecordPage {
     }
 }
 
-impl ReceivedRecords {
+impl ReceivedPinRecords {
     /// Checks the next records, and returns the changes that write them.
     pub(crate) fn take(&mut self, keys: KeySpace, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
         let mut changes = Vec::with_capacity(records.len());
@@ -103,15 +108,15 @@ impl ReceivedRecords {
                     decode::<Reference>(value)?;
                 }
                 RecordKind::Roots => drop(decode::<PinId>(value)?),
-                RecordKind::Shares => drop(decode::<SharedHold>(value)?),
+                RecordKind::Shares => drop(decode::<DagNodeHoldRecord>(value)?),
                 RecordKind::Frontiers | RecordKind::Holds | RecordKind::Referrers => decode::<()>(value)?,
                 RecordKind::Ledger => match rest {
                     [OWNERS, key @ ..] => drop(OwnerRecord::decode(key, value)?),
-                    [CHARGES, key @ ..] => drop(BlockCharges::decode(key, value)?),
+                    [CHARGES, key @ ..] => drop(BlockQuotaCharges::decode(key, value)?),
                     [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
-                    [ROOT_SIZES, ..] => drop(decode::<RootSizes>(value)?),
-                    [ORIGINS, ..] => drop(decode::<BlockOrigin>(value)?),
-                    [UNCHARGED, ..] => drop(decode::<UnchargedBytes>(value)?),
+                    [ROOT_SIZES, ..] => drop(decode::<RootPinSizeCounts>(value)?),
+                    [ORIGINS, ..] => drop(decode::<SoleUploaderRecord>(value)?),
+                    [UNCHARGED, ..] => drop(decode::<BytesOutsideQuota>(value)?),
                     [GARBAGE, ..] | [HAS_ORIGINS] => decode::<()>(value)?,
                     [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
                     _ => return Err(DecodeRecordError::Pin),

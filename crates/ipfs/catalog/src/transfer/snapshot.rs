@@ -22,7 +22,7 @@ use crate::callers::sessions::Sessions;
 use crate::dag::block_refs::{BlockRefs, SnapshotBlockRefs};
 use crate::dag::node_id::DagNodeId;
 use crate::pins::totals::TotalsRecord;
-use crate::storage::consistent_view::{RowError, cold_record_in, links_in, moment_of, rows_in, scan_block_refs};
+use crate::storage::consistent_view::{ReadRowError, cold_record_in, links_in, moment_of, rows_in, scan_block_refs};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
@@ -31,7 +31,7 @@ use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
 use crate::tiering::snapshot_location;
 use crate::tiering::tier::BucketTier;
-use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
+use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedPinRecords};
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The metadata of a snapshot: everything except the rows and [`Clients`].
@@ -46,7 +46,7 @@ pub struct SnapshotManifest {
 
 /// A row as a snapshot carries it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExportRow {
+pub struct SnapshotExportRow {
     /// The block.
     pub multihash: Multihash,
     /// The row of the block.
@@ -58,9 +58,9 @@ pub struct ExportRow {
 
 /// A page of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExportPage {
+pub struct SnapshotExportPage {
     /// Rows in the order of their multihashes.
-    pub rows: Vec<ExportRow>,
+    pub rows: Vec<SnapshotExportRow>,
     /// The `after` for the next page; `None` at the end. The last page may be empty.
     pub next: Option<Multihash>,
 }
@@ -78,14 +78,14 @@ pub struct CatalogExport<'a> {
 }
 
 impl<'a> CatalogExport<'a> {
-    pub(crate) fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Result<Self, RowError> {
+    pub(crate) fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Result<Self, ReadRowError> {
         let (record, keys) = moment_of(view.as_ref(), group)?;
-        let StateRecord { state, .. } = record.ok_or(RowError::NoState)?;
-        let membership = view.get(&keys.membership()).map_err(|source| RowError::Table { source })?;
+        let StateRecord { state, .. } = record.ok_or(ReadRowError::NoState)?;
+        let membership = view.get(&keys.membership()).map_err(|source| ReadRowError::Table { source })?;
         let membership = membership.map(|record| decode(&record)).transpose();
-        let membership = membership.map_err(|source| RowError::State { source })?;
+        let membership = membership.map_err(|source| ReadRowError::State { source })?;
         let tier = cold_record_in(view.as_ref(), &keys.first(RecordKind::Tier))?;
-        let has_totals = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some();
+        let has_totals = view.get(&keys.totals()).map_err(|source| ReadRowError::Table { source })?.is_some();
         Ok(Self { view, keys, manifest: SnapshotManifest { state, membership }, has_totals, tier })
     }
 
@@ -101,8 +101,8 @@ impl<'a> CatalogExport<'a> {
     /// [`PAGE_BLOCK_REFS_BYTES_MAX`], but has at least one row.
     ///
     /// # Errors
-    /// The table is damaged or can't be read. A page is never short unless [`ExportPage::next`] says so.
-    pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
+    /// The table is damaged or can't be read. A page is never short unless [`SnapshotExportPage::next`] says so.
+    pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<SnapshotExportPage, ReadRowError> {
         let mut page = self.rows_without_locations(after, limit)?;
         let Some(tier) = self.tier.as_ref().filter(|tier| tier.is_in_use()) else { return Ok(page) };
         page.rows.iter_mut().try_for_each(|row| self.add_location(tier, row))?;
@@ -113,7 +113,7 @@ impl<'a> CatalogExport<'a> {
         &self,
         after: Option<Multihash>,
         limit: usize,
-    ) -> Result<ExportPage, RowError> {
+    ) -> Result<SnapshotExportPage, ReadRowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let found = rows_in(self.view.as_ref(), self.keys, after, limit)?;
         let mut refs_records = match found.last() {
@@ -130,12 +130,12 @@ impl<'a> CatalogExport<'a> {
             if !rows.is_empty() && block_refs_bytes > PAGE_BLOCK_REFS_BYTES_MAX {
                 break;
             }
-            rows.push(ExportRow { multihash, row, block_refs });
+            rows.push(SnapshotExportRow { multihash, row, block_refs });
         }
         // A page that isn't full is the last.
         let is_last = rows.len() == found.len() && found.len() < limit;
         let next = rows.last().map(|row| row.multihash).filter(|_| !is_last);
-        Ok(ExportPage { rows, next })
+        Ok(SnapshotExportPage { rows, next })
     }
 
     /// The sessions and imports at the moment of the export.
@@ -144,10 +144,10 @@ impl<'a> CatalogExport<'a> {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn clients(&self) -> Result<Clients, RowError> {
+    pub fn clients(&self) -> Result<Clients, ReadRowError> {
         let unloaded = |error| match error {
-            LoadError::Table(source) => RowError::Table { source },
-            LoadError::Record(source) => RowError::State { source },
+            LoadError::Table(source) => ReadRowError::Table { source },
+            LoadError::Record(source) => ReadRowError::State { source },
         };
         let sessions = Sessions::load(self.view.as_ref(), self.keys).map_err(unloaded)?;
         Ok(Clients { sessions, imports: OpenImports::load(self.view.as_ref(), self.keys).map_err(unloaded)? })
@@ -161,7 +161,7 @@ impl<'a> CatalogExport<'a> {
     ///
     /// # Errors
     /// The table is damaged or can't be read, or `after` names no record.
-    pub fn pins(&self, after: Option<&[u8]>, limit: usize) -> Result<PinRecordPage, RowError> {
+    pub fn pins(&self, after: Option<&[u8]>, limit: usize) -> Result<PinRecordPage, ReadRowError> {
         PinRecordPage::read(self.view.as_ref(), self.keys, after, limit)
     }
 
@@ -169,19 +169,19 @@ impl<'a> CatalogExport<'a> {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn pin_records(&self) -> Result<u64, RowError> {
+    pub fn pin_records(&self) -> Result<u64, ReadRowError> {
         let record = TotalsRecord::load(self.view.as_ref(), self.keys).map_err(|error| match error {
-            LoadError::Table(source) => RowError::Table { source },
-            LoadError::Record(source) => RowError::Pin { source },
+            LoadError::Table(source) => ReadRowError::Table { source },
+            LoadError::Record(source) => ReadRowError::Pin { source },
         })?;
         let of_bucket = self.tier.as_ref().map_or(0, |tier| tier.packs.saturating_add(1));
         Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
     }
 
-    pub(crate) fn carried(&self, multihash: Multihash, block_refs: BlockRefs) -> Result<Bytes, RowError> {
+    pub(crate) fn carried(&self, multihash: Multihash, block_refs: BlockRefs) -> Result<Bytes, ReadRowError> {
         let links = |&codec| {
             let links = links_in(self.view.as_ref(), self.keys, &DagNodeId { multihash, codec })?;
-            links.ok_or(RowError::BlockRefs { multihash, source: DecodeRecordError::BlockRefs })
+            links.ok_or(ReadRowError::BlockRefs { multihash, source: DecodeRecordError::BlockRefs })
         };
         let links = block_refs.linked.iter().map(links).collect::<Result<_, _>>()?;
         let carried = SnapshotBlockRefs { block_refs, links };
@@ -207,16 +207,16 @@ pub struct SnapshotImporter<T: Table> {
     /// The number of rows with a location.
     locations: u64,
     state: SnapshotImportState,
-    pins: PinExpectation,
+    pins: GradualPinPresence,
     /// The records of gradual pins, for the import with this number.
-    received: (u64, ReceivedRecords),
+    received: (u64, ReceivedPinRecords),
     /// The number of the import: an import that begins again forgets the records of the previous one.
     import: u64,
 }
 
 /// Whether the rows belong to a snapshot with gradual pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PinExpectation {
+enum GradualPinPresence {
     Unknown,
     Expected,
 }
@@ -296,9 +296,9 @@ pub enum SnapshotImportError {
 
 impl<T: Table> SnapshotImporter<T> {
     pub(crate) fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
-        let received = (0, ReceivedRecords::default());
+        let received = (0, ReceivedPinRecords::default());
         let state = SnapshotImportState::Open;
-        let pins = PinExpectation::Unknown;
+        let pins = GradualPinPresence::Unknown;
         Self { shared, group, after: None, blocks: 0, bytes: 0, locations: 0, state, pins, received, import: 0 }
     }
 
@@ -308,7 +308,7 @@ impl<T: Table> SnapshotImporter<T> {
     ///
     /// # Errors
     /// See [`SnapshotImportError`].
-    pub fn put(&mut self, rows: &[ExportRow], last: bool) -> Result<(), SnapshotImportError> {
+    pub fn put(&mut self, rows: &[SnapshotExportRow], last: bool) -> Result<(), SnapshotImportError> {
         let mut names = self.after.iter().chain(rows.iter().map(|row| &row.multihash));
         let mut next = names.clone().skip(1);
         let in_order = names.all(|name| next.next().is_none_or(|next| name < next));
@@ -325,7 +325,7 @@ impl<T: Table> SnapshotImporter<T> {
         };
         let mut changes = vec![Change::RemoveRange { first, end }];
         if self.after.is_none() {
-            self.received = (self.import, ReceivedRecords::default());
+            self.received = (self.import, ReceivedPinRecords::default());
             // The previously sealed snapshot is no longer complete.
             changes.push(Change::Remove { key: self.group.next() });
             let others = RecordKind::ALL.into_iter().filter(|&kind| kind != RecordKind::Rows);
@@ -348,7 +348,7 @@ impl<T: Table> SnapshotImporter<T> {
         }
         self.write(changes)?;
         if rows.iter().any(|row| SnapshotBlockRefs::is_with_gradual_pins(&row.block_refs)) {
-            self.pins = PinExpectation::Expected;
+            self.pins = GradualPinPresence::Expected;
         }
         self.after = newest;
         self.locations += locations;
@@ -382,11 +382,11 @@ impl<T: Table> SnapshotImporter<T> {
     /// [`SnapshotImportError`].
     pub fn put_pins(&mut self, records: &[PinRecord]) -> Result<(), SnapshotImportError> {
         if self.received.0 != self.import {
-            self.received = (self.import, ReceivedRecords::default());
+            self.received = (self.import, ReceivedPinRecords::default());
         }
         let keys = self.keys();
         let changes = self.received.1.take(keys, records).map_err(|source| {
-            self.pins = PinExpectation::Expected;
+            self.pins = GradualPinPresence::Expected;
             SnapshotImportError::Pins { source }
         })?;
         self.write(changes)
@@ -402,9 +402,9 @@ impl<T: Table> SnapshotImporter<T> {
             return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
         let received = (self.received.0 == self.import).then_some(&self.received.1);
-        let has_locations = received.map_or(0, ReceivedRecords::locations) == self.locations;
-        let is_whole = has_locations && received.is_none_or(ReceivedRecords::is_whole);
-        if !is_whole || self.pins == PinExpectation::Expected && received.is_none_or(ReceivedRecords::is_empty) {
+        let has_locations = received.map_or(0, ReceivedPinRecords::locations) == self.locations;
+        let is_whole = has_locations && received.is_none_or(ReceivedPinRecords::is_whole);
+        if !is_whole || self.pins == GradualPinPresence::Expected && received.is_none_or(ReceivedPinRecords::is_empty) {
             return Err(SnapshotImportError::PinTotals);
         }
         self.write(vec![Change::Set { key: self.group.next(), value: encode(manifest) }])?;
@@ -463,7 +463,7 @@ impl<T: Table> SnapshotImporter<T> {
         self.blocks = 0;
         self.bytes = 0;
         self.state = SnapshotImportState::Open;
-        (self.locations, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
+        (self.locations, self.pins, self.import) = (0, GradualPinPresence::Unknown, self.import + 1);
     }
 
     fn keys(&self) -> KeySpace {
@@ -482,7 +482,7 @@ impl<T: Table> SnapshotImporter<T> {
 /// Why a snapshot wasn't installed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum InstallError {
+pub enum SnapshotInstallError {
     /// No complete snapshot exists in the other slot, or the snapshot is of another entry.
     #[error("this node has no complete snapshot at entry {index}")]
     Absent {

@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 
 use crate::dag::foreign::ParsedCid;
-use crate::dag::text::InvalidText;
+use crate::dag::text::InvalidUtf8Policy;
 use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, EventReader, Map, Value, ValueEvent};
 
 /// Reads a dag-cbor block.
@@ -115,13 +115,13 @@ pub(crate) struct CborReader<'a> {
     at: usize,
     open: Vec<OpenCborContainer>,
     progress: ReaderPosition,
-    links: LinkSupport,
-    invalid_text: InvalidText,
+    links: LinkParsingMode,
+    invalid_text: InvalidUtf8Policy,
 }
 
 /// Whether the reader recognises links.
 #[derive(Debug, PartialEq, Eq)]
-enum LinkSupport {
+enum LinkParsingMode {
     Tagged,
     None,
 }
@@ -160,19 +160,19 @@ impl<'a> CborReader<'a> {
             at: 0,
             open: Vec::new(),
             progress: ReaderPosition::Before,
-            links: LinkSupport::Tagged,
-            invalid_text: InvalidText::Refused,
+            links: LinkParsingMode::Tagged,
+            invalid_text: InvalidUtf8Policy::Refused,
         }
     }
 
     /// A reader that looks for links, and so accepts any text.
     pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
-        Self { invalid_text: InvalidText::Replaced, ..Self::new(bytes) }
+        Self { invalid_text: InvalidUtf8Policy::Replaced, ..Self::new(bytes) }
     }
 
     /// A reader of plain CBOR, in which no tag means a link.
     pub(crate) fn plain(bytes: &'a [u8]) -> Self {
-        Self { links: LinkSupport::None, ..Self::new(bytes) }
+        Self { links: LinkParsingMode::None, ..Self::new(bytes) }
     }
 
     fn take(&mut self, count: u64) -> Result<&'a [u8], DecodeValueError> {
@@ -227,7 +227,7 @@ impl<'a> CborReader<'a> {
                 self.begin(at, OpenCborContainer::Map { entries: number, next: MapEntryPart::Name })?;
                 ValueEvent::MapBegins
             }
-            6 if number == LINK_TAG && self.links == LinkSupport::Tagged => ValueEvent::Link(self.link()?),
+            6 if number == LINK_TAG && self.links == LinkParsingMode::Tagged => ValueEvent::Link(self.link()?),
             6 => return Err(DecodeValueError::Forbidden { at, found: "a CBOR tag other than that of links" }),
             _ => simple(at, minor, number)?,
         })

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use multibase::Base;
 
 use crate::dag::foreign::ParsedCid;
-use crate::dag::text::InvalidText;
+use crate::dag::text::InvalidUtf8Policy;
 use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, EventReader, Map, Value, ValueEvent};
 
 /// Reads a dag-json block.
@@ -30,19 +30,19 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut text = String::new();
     // The pieces to write, the next piece last.
-    let mut open = vec![OutputPiece::Value(value)];
+    let mut open = vec![JsonOutputPiece::Value(value)];
     while let Some(piece) = open.pop() {
         let value = match piece {
-            OutputPiece::Text(known) => {
+            JsonOutputPiece::Text(known) => {
                 text.push_str(known);
                 continue;
             }
-            OutputPiece::Name(name) => {
+            JsonOutputPiece::Name(name) => {
                 push_text(&mut text, name);
                 text.push(':');
                 continue;
             }
-            OutputPiece::Value(value) => value,
+            JsonOutputPiece::Value(value) => value,
         };
         match value {
             Value::Null => text.push_str("null"),
@@ -62,19 +62,19 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
             Value::ForeignLink(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("writing to a String can't fail"),
             Value::List(list) => {
                 text.push('[');
-                open.push(OutputPiece::Text("]"));
+                open.push(JsonOutputPiece::Text("]"));
                 for (index, value) in list.iter().enumerate().rev() {
-                    open.push(OutputPiece::Value(value));
-                    open.extend((index != 0).then_some(OutputPiece::Text(",")));
+                    open.push(JsonOutputPiece::Value(value));
+                    open.extend((index != 0).then_some(JsonOutputPiece::Text(",")));
                 }
             }
             Value::Map(map) if is_reserved(map) => return Err(EncodeValueError::Reserved),
             Value::Map(map) => {
                 text.push('{');
-                open.push(OutputPiece::Text("}"));
+                open.push(JsonOutputPiece::Text("}"));
                 for (index, (name, value)) in map.entries().iter().enumerate().rev() {
-                    open.extend([OutputPiece::Value(value), OutputPiece::Name(name)]);
-                    open.extend((index != 0).then_some(OutputPiece::Text(",")));
+                    open.extend([JsonOutputPiece::Value(value), JsonOutputPiece::Name(name)]);
+                    open.extend((index != 0).then_some(JsonOutputPiece::Text(",")));
                 }
             }
         }
@@ -82,7 +82,7 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     Ok(text.into_bytes())
 }
 
-enum OutputPiece<'v> {
+enum JsonOutputPiece<'v> {
     Text(&'static str),
     Name(&'v str),
     Value(&'v Value),
@@ -154,13 +154,13 @@ pub(crate) struct JsonReader<'a> {
     at: usize,
     open: Vec<OpenJsonContainer>,
     next: ExpectedToken,
-    maps: MapInterpretation,
-    invalid_text: InvalidText,
+    maps: JsonMapParsingMode,
+    invalid_text: InvalidUtf8Policy,
 }
 
 /// Whether maps may mean links and bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum MapInterpretation {
+enum JsonMapParsingMode {
     WithLinks,
     Plain,
 }
@@ -188,19 +188,19 @@ impl<'a> JsonReader<'a> {
             at: 0,
             open: Vec::new(),
             next: ExpectedToken::Value,
-            maps: MapInterpretation::WithLinks,
-            invalid_text: InvalidText::Refused,
+            maps: JsonMapParsingMode::WithLinks,
+            invalid_text: InvalidUtf8Policy::Refused,
         }
     }
 
     /// A reader that looks for links, and so accepts any text.
     pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
-        Self { invalid_text: InvalidText::Replaced, ..Self::new(bytes) }
+        Self { invalid_text: InvalidUtf8Policy::Replaced, ..Self::new(bytes) }
     }
 
     /// A reader of plain JSON, in which no map means a link or bytes.
     pub(crate) fn plain(bytes: &'a [u8]) -> Self {
-        Self { maps: MapInterpretation::Plain, ..Self::new(bytes) }
+        Self { maps: JsonMapParsingMode::Plain, ..Self::new(bytes) }
     }
 
     fn rest(&self) -> &'a [u8] {
@@ -277,7 +277,7 @@ impl<'a> JsonReader<'a> {
     }
 
     fn link_or_bytes(&mut self, has_escapes: &mut bool) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
-        if self.maps == MapInterpretation::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH, has_escapes) {
+        if self.maps == JsonMapParsingMode::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH, has_escapes) {
             let at = self.at;
             if self.peek() == Some(b'"') {
                 let cid = self.text()?;

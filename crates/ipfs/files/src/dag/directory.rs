@@ -5,6 +5,6 @@ mod edit;
 pub(crate) mod index;
 mod reader;
 
-pub use builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder, symlink, symlink_with};
+pub use builder::{BuildDirectoryError, BuiltUnixFsNode, DirectoryBuilder, symlink, symlink_with};
 pub use edit::{DirectoryEdit, EditDirectoryError};
 pub use reader::{DirectoryLookup, Listing, ReadDirectoryError};

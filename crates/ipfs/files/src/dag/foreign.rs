@@ -11,11 +11,11 @@ use multibase::Base;
 ///
 /// Values keep such links, so that a block can be shown and converted. No store can hold the linked block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForeignCid {
+pub struct UnsupportedHashCid {
     bytes: Vec<u8>,
 }
 
-impl ForeignCid {
+impl UnsupportedHashCid {
     /// The binary form.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
@@ -23,7 +23,7 @@ impl ForeignCid {
     }
 }
 
-impl fmt::Display for ForeignCid {
+impl fmt::Display for UnsupportedHashCid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&multibase::encode(Base::Base32Lower, &self.bytes))
     }
@@ -33,7 +33,7 @@ impl fmt::Display for ForeignCid {
 #[derive(Debug)]
 pub(crate) enum ParsedCid {
     Known(Cid),
-    Foreign { cid: ForeignCid, refusal: ParseCidError },
+    Foreign { cid: UnsupportedHashCid, refusal: ParseCidError },
 }
 
 impl ParsedCid {
@@ -47,7 +47,7 @@ impl ParsedCid {
             ParseCidError::Multihash(ParseMultihashError::Unsupported(_) | ParseMultihashError::DigestLength { .. })
         );
         if is_foreign && cid_length(bytes) == Ok(bytes.len()) {
-            return Ok(Self::Foreign { cid: ForeignCid { bytes: bytes.to_vec() }, refusal });
+            return Ok(Self::Foreign { cid: UnsupportedHashCid { bytes: bytes.to_vec() }, refusal });
         }
         Err(refusal)
     }

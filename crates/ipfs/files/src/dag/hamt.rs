@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
 
@@ -20,12 +20,12 @@ pub(crate) struct HamtBuilder<'a> {
     unixfs_options: &'a UnixFsOptions,
     /// Bits of the hash per level.
     bits: u32,
-    blocks: &'a mut Vec<NamedBlock>,
+    blocks: &'a mut Vec<BlockWithCid>,
 }
 
 /// Two names have the same hash, so no bucket can separate them.
 #[derive(Debug)]
-pub(crate) struct EqualHashes {
+pub(crate) struct NameHashCollision {
     pub(crate) name: Bytes,
 }
 
@@ -42,8 +42,8 @@ impl<'a> HamtBuilder<'a> {
         unixfs_options: &'a UnixFsOptions,
         metadata: Metadata,
         entries: impl Iterator<Item = Entry>,
-        blocks: &'a mut Vec<NamedBlock>,
-    ) -> Result<TrieRoot, EqualHashes> {
+        blocks: &'a mut Vec<BlockWithCid>,
+    ) -> Result<TrieRoot, NameHashCollision> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
         // A stable sort would need memory for half of the entries again.
         entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
@@ -59,11 +59,11 @@ impl<'a> HamtBuilder<'a> {
         way: Vec<Shard>,
         name: &Bytes,
         entry: Option<Entry>,
-        blocks: &'a mut Vec<NamedBlock>,
-    ) -> Result<TrieRoot, EqualHashes> {
+        blocks: &'a mut Vec<BlockWithCid>,
+    ) -> Result<TrieRoot, NameHashCollision> {
         let mut trie = Self { unixfs_options, bits: 0, blocks };
         let mut slot = entry;
-        let no_bucket = || EqualHashes { name: name.clone() };
+        let no_bucket = || NameHashCollision { name: name.clone() };
         for Shard { mut slots, position, bits } in way.into_iter().rev() {
             trie.bits = bits;
             let index = position.index(hash(name), bits).ok_or_else(no_bucket)?;
@@ -96,13 +96,13 @@ impl<'a> HamtBuilder<'a> {
         entries: &[(u64, Entry)],
         position: ShardPosition,
         metadata: Metadata,
-    ) -> Result<TrieRoot, EqualHashes> {
+    ) -> Result<TrieRoot, NameHashCollision> {
         let bits = self.bits;
         let mut slots = ShardSlots::new();
         let index = |hash: u64| position.index(hash, bits);
         for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
             let Some((hash, first)) = bucket.first() else { continue };
-            let index = index(*hash).ok_or_else(|| EqualHashes { name: first.name.clone() })?;
+            let index = index(*hash).ok_or_else(|| NameHashCollision { name: first.name.clone() })?;
             let slot = match bucket {
                 [(_, entry)] => entry.clone(),
                 _ => self.shard(bucket, position.below(index, bits), Metadata::NONE)?.into_slot(),

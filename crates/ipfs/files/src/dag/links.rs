@@ -7,7 +7,7 @@ use blockraft_blocks::{Cid, CidTarget, Codec};
 use thiserror::Error;
 
 use crate::dag::dag_pb::{DecodePbError, PbNode};
-use crate::dag::foreign::{ForeignCid, ParsedCid};
+use crate::dag::foreign::{ParsedCid, UnsupportedHashCid};
 use crate::dag::value::{DecodeValueError, EventReader, ValueEvent};
 use crate::dag::{dag_cbor, dag_jose, dag_json};
 
@@ -23,7 +23,7 @@ pub struct LinksLimits {
 /// Why the links of a block can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum LinksError {
+pub enum ReadLinksError {
     /// The codec is unknown, so its links can't be found.
     #[error("a block of codec {codec} can't be pinned recursively: its links are unknown; pin the block directly")]
     UnknownCodec {
@@ -43,7 +43,7 @@ pub enum LinksError {
     #[error("the block links to {cid}, which can't be verified here; pin the block directly")]
     Foreign {
         /// The linked block.
-        cid: ForeignCid,
+        cid: UnsupportedHashCid,
         /// The cause.
         source: ParseCidError,
     },
@@ -82,20 +82,20 @@ pub enum LinksError {
 ///
 /// # Errors
 ///
-/// [`LinksError`] for an unknown codec, bytes that aren't of the codec, and links over the limits.
-pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
+/// [`ReadLinksError`] for an unknown codec, bytes that aren't of the codec, and links over the limits.
+pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>, ReadLinksError> {
     let mut found = LinkCollector { links: Vec::new(), seen: BTreeSet::new(), bytes: 0, limits };
     match codec {
         Codec::RAW | Codec::CBOR | Codec::JSON => {}
         Codec::DAG_PB => {
-            for link in PbNode::decode(bytes).map_err(LinksError::DagPb)?.links {
+            for link in PbNode::decode(bytes).map_err(ReadLinksError::DagPb)?.links {
                 found.push(link.cid)?;
             }
         }
-        Codec::DAG_CBOR => found.push_all(dag_cbor::CborReader::of_links(bytes), LinksError::DagCbor)?,
-        Codec::DAG_JSON => found.push_all(dag_json::JsonReader::of_links(bytes), LinksError::DagJson)?,
-        dag_jose::CODEC => found.push_all(dag_jose::LinkReader::new(bytes), LinksError::DagJose)?,
-        codec => return Err(LinksError::UnknownCodec { codec }),
+        Codec::DAG_CBOR => found.push_all(dag_cbor::CborReader::of_links(bytes), ReadLinksError::DagCbor)?,
+        Codec::DAG_JSON => found.push_all(dag_json::JsonReader::of_links(bytes), ReadLinksError::DagJson)?,
+        dag_jose::CODEC => found.push_all(dag_jose::LinkReader::new(bytes), ReadLinksError::DagJose)?,
+        codec => return Err(ReadLinksError::UnknownCodec { codec }),
     }
     Ok(found.links)
 }
@@ -104,8 +104,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
 ///
 /// # Errors
 ///
-/// [`LinksError`] for an identity CID whose links can't be read, as for a stored block with the same bytes.
-pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
+/// [`ReadLinksError`] for an identity CID whose links can't be read, as for a stored block with the same bytes.
+pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, ReadLinksError> {
     let mut found = Vec::new();
     cids.reverse();
     // The links inside an identity CID are together shorter than the CID, which bounds the work.
@@ -129,13 +129,13 @@ impl LinkCollector {
     fn push_all<'a>(
         &mut self,
         mut events: impl EventReader<'a>,
-        invalid: fn(DecodeValueError) -> LinksError,
-    ) -> Result<(), LinksError> {
+        invalid: fn(DecodeValueError) -> ReadLinksError,
+    ) -> Result<(), ReadLinksError> {
         while let Some(event) = events.next_event().map_err(invalid)? {
             match event {
                 ValueEvent::Link(ParsedCid::Known(cid)) => self.push(cid)?,
                 ValueEvent::Link(ParsedCid::Foreign { cid, refusal }) => {
-                    return Err(LinksError::Foreign { cid, source: refusal });
+                    return Err(ReadLinksError::Foreign { cid, source: refusal });
                 }
                 _ => {}
             }
@@ -143,15 +143,15 @@ impl LinkCollector {
         Ok(())
     }
 
-    fn push(&mut self, cid: Cid) -> Result<(), LinksError> {
+    fn push(&mut self, cid: Cid) -> Result<(), ReadLinksError> {
         if self.seen.insert((cid.codec(), cid.target().clone())) {
             let LinksLimits { links_max, bytes_max } = self.limits;
             self.bytes += name_bytes(&cid);
             if self.seen.len() > links_max {
-                return Err(LinksError::TooMany { links_max });
+                return Err(ReadLinksError::TooMany { links_max });
             }
             if self.bytes > bytes_max {
-                return Err(LinksError::TooLong { bytes_max });
+                return Err(ReadLinksError::TooLong { bytes_max });
             }
         }
         self.links.push(cid);

@@ -10,13 +10,13 @@ use blockraft_blocks::{Block, Cid};
 /// [`UnixFsOptions`](crate::dag::unixfs_options::UnixFsOptions) has further settings.
 ///
 /// ```
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 ///
-/// let profile = Profile { chunk_bytes: 1024, ..Profile::default() };
+/// let profile = UnixFsProfile { chunk_bytes: 1024, ..UnixFsProfile::default() };
 /// assert_eq!(profile.links_per_node, 174);
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Profile {
+pub struct UnixFsProfile {
     /// Version of the CIDs of dag-pb blocks. Raw blocks always have a CIDv1.
     pub cid_version: CidVersion,
     /// Bytes of a file in a leaf; 0 counts as 1.
@@ -26,7 +26,7 @@ pub struct Profile {
     /// Form of the leaves.
     pub leaves: LeafFormat,
     /// How a directory's size is measured when deciding whether to shard it.
-    pub directory_measure: DirectoryMeasure,
+    pub directory_measure: DirectorySizeMethod,
     /// Largest directory in a single block, in bytes by `directory_measure`.
     pub directory_bytes_max: usize,
 }
@@ -42,7 +42,7 @@ pub enum LeafFormat {
 
 /// How a directory's size is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum DirectoryMeasure {
+pub enum DirectorySizeMethod {
     /// Bytes of all names and CIDs.
     NamesAndCids,
     /// Bytes of the block.
@@ -51,14 +51,14 @@ pub enum DirectoryMeasure {
 
 /// A finished block with a CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NamedBlock {
+pub struct BlockWithCid {
     /// The CID, with the codec.
     pub cid: Cid,
     /// The block.
     pub block: Block,
 }
 
-impl NamedBlock {
+impl BlockWithCid {
     /// Appends the block to `blocks`, unless it is inlined in its CID. Returns the CID.
     pub(crate) fn put_into(self, blocks: &mut Vec<Self>) -> Cid {
         let cid = self.cid.clone();
@@ -69,14 +69,14 @@ impl NamedBlock {
     }
 }
 
-impl Profile {
+impl UnixFsProfile {
     /// `ipfs add --cid-version=1`: chunks of 256 KiB, 174 links, raw leaves.
     pub const KUBO_CID_V1: Self = Self {
         cid_version: CidVersion::V1,
         chunk_bytes: 256 << 10,
         links_per_node: 174,
         leaves: LeafFormat::Raw,
-        directory_measure: DirectoryMeasure::NamesAndCids,
+        directory_measure: DirectorySizeMethod::NamesAndCids,
         directory_bytes_max: 256 << 10,
     };
 
@@ -84,7 +84,7 @@ impl Profile {
     pub const UNIXFS_V1_2025: Self = Self {
         chunk_bytes: 1 << 20,
         links_per_node: 1024,
-        directory_measure: DirectoryMeasure::Block,
+        directory_measure: DirectorySizeMethod::Block,
         ..Self::KUBO_CID_V1
     };
 
@@ -93,7 +93,7 @@ impl Profile {
         Self { cid_version: CidVersion::V0, leaves: LeafFormat::DagPb, ..Self::KUBO_CID_V1 };
 }
 
-impl Default for Profile {
+impl Default for UnixFsProfile {
     /// [`KUBO_CID_V1`](Self::KUBO_CID_V1).
     fn default() -> Self {
         Self::KUBO_CID_V1

@@ -4,14 +4,14 @@ use std::borrow::Cow;
 
 /// The rule for invalid text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum InvalidText {
+pub(crate) enum InvalidUtf8Policy {
     /// An error: a value has to keep its text.
     Refused,
     /// Replaced by U+FFFD: links don't depend on text, and Filecoin's blocks keep bytes in text.
     Replaced,
 }
 
-impl InvalidText {
+impl InvalidUtf8Policy {
     /// The text of `bytes`; `None` if the text is refused.
     pub(crate) fn read(self, bytes: &[u8]) -> Option<Cow<'_, str>> {
         match self {

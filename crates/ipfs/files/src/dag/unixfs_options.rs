@@ -6,7 +6,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::dag::chunker::{Chunker, RabinParameters};
-use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::profile::{BlockWithCid, UnixFsProfile};
 use crate::dag::protobuf::push_varint;
 
 /// All settings that determine the CIDs of files and directories: the options of `ipfs add`.
@@ -14,10 +14,10 @@ use crate::dag::protobuf::push_varint;
 /// The `set_` methods check values from users. The builders accept any value in the fields.
 ///
 /// ```
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 /// use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions};
 ///
-/// let mut recipe = UnixFsOptions::from(Profile::default());
+/// let mut recipe = UnixFsOptions::from(UnixFsProfile::default());
 /// recipe.layout = DagLayout::Trickle;
 /// recipe.set_chunker("buzhash", 2 << 20)?;
 /// # Ok::<(), blockraft_files::dag::unixfs_options::UnixFsOptionsError>(())
@@ -26,7 +26,7 @@ use crate::dag::protobuf::push_varint;
 #[non_exhaustive]
 pub struct UnixFsOptions {
     /// The common settings.
-    pub profile: Profile,
+    pub profile: UnixFsProfile,
     /// The hash function. Any other than sha2-256 gives CIDv1, whatever the profile says.
     pub hash: HashCode,
     /// The shape of a file's tree.
@@ -90,7 +90,7 @@ pub enum UnixFsOptionsError {
 impl UnixFsOptions {
     /// The profile, with sha2-256, balanced trees, fixed chunks, no inlining, and shards of 256 buckets.
     #[must_use]
-    pub const fn new(profile: Profile) -> Self {
+    pub const fn new(profile: UnixFsProfile) -> Self {
         Self {
             profile,
             hash: HashCode::Sha2_256,
@@ -189,12 +189,12 @@ impl UnixFsOptions {
     }
 
     /// Hashes a dag-pb node. The CID may be an identity CID.
-    pub(crate) fn name_node(&self, bytes: Vec<u8>) -> NamedBlock {
+    pub(crate) fn name_node(&self, bytes: Vec<u8>) -> BlockWithCid {
         self.name(Codec::DAG_PB, Block::hash(self.hash, Bytes::from(bytes)))
     }
 
     /// Adds the CID of a block.
-    pub(crate) fn name(&self, codec: Codec, block: Block) -> NamedBlock {
+    pub(crate) fn name(&self, codec: Codec, block: Block) -> BlockWithCid {
         let is_small = self.inline_bytes_max.is_some_and(|bytes_max| block.bytes().len() <= bytes_max);
         let inlined = if is_small { identity(codec, block.bytes()) } else { None };
         let cid = inlined.unwrap_or_else(|| match self.profile.cid_version {
@@ -203,12 +203,12 @@ impl UnixFsOptions {
             }
             CidVersion::V0 | CidVersion::V1 => block.cid(codec),
         });
-        NamedBlock { cid, block }
+        BlockWithCid { cid, block }
     }
 }
 
-impl From<Profile> for UnixFsOptions {
-    fn from(profile: Profile) -> Self {
+impl From<UnixFsProfile> for UnixFsOptions {
+    fn from(profile: UnixFsProfile) -> Self {
         Self::new(profile)
     }
 }
@@ -216,7 +216,7 @@ impl From<Profile> for UnixFsOptions {
 impl Default for UnixFsOptions {
     /// The default profile.
     fn default() -> Self {
-        Self::new(Profile::default())
+        Self::new(UnixFsProfile::default())
     }
 }
 

@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
 use thiserror::Error;
 
-use crate::dag::foreign::{ForeignCid, ParsedCid};
+use crate::dag::foreign::{ParsedCid, UnsupportedHashCid};
 
 /// A value of the IPLD data model.
 ///
@@ -42,7 +42,7 @@ pub enum Value {
     /// A link to a block.
     Link(Box<Cid>),
     /// A link to a block that can't be verified here.
-    ForeignLink(ForeignCid),
+    ForeignLink(UnsupportedHashCid),
 }
 
 /// Values by name, ordered by the bytes of the names. No name occurs twice.
@@ -64,7 +64,7 @@ pub struct ResolvedValue<'v, 's> {
 /// A path segment that matches no value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("no {step:?} after {taken} steps of the path")]
-pub struct NoSuchStep {
+pub struct NoSuchPathSegment {
     /// The missing name or index.
     pub step: String,
     /// The number of steps before.
@@ -177,15 +177,15 @@ impl Value {
     ///
     /// # Errors
     ///
-    /// [`NoSuchStep`] if a name or index is missing.
-    pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<ResolvedValue<'v, 's>, NoSuchStep> {
+    /// [`NoSuchPathSegment`] if a name or index is missing.
+    pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<ResolvedValue<'v, 's>, NoSuchPathSegment> {
         let mut value = self;
         let mut rest = steps;
         while let Some((step, behind)) = rest.split_first() {
             if matches!(value, Self::Link(_) | Self::ForeignLink(_)) {
                 break;
             }
-            let missing = || NoSuchStep { step: (*step).to_owned(), taken: steps.len() - rest.len() };
+            let missing = || NoSuchPathSegment { step: (*step).to_owned(), taken: steps.len() - rest.len() };
             value = value.step(step).ok_or_else(missing)?;
             rest = behind;
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash};
 use thiserror::Error;
 
-use crate::dag::links::{LinksError, LinksLimits, links};
+use crate::dag::links::{LinksLimits, ReadLinksError, links};
 
 /// A depth-first walk from some roots that does no I/O itself. The walk requests blocks, the caller fetches them in any
 /// order and in parallel, and the visits are returned in link order.
@@ -17,7 +17,7 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 /// use std::collections::HashMap;
 ///
 /// use blockraft_blocks::{Block, Codec, HashCode};
-/// use blockraft_files::dag::walk::{WalkVisit, DagWalk, WalkOptions};
+/// use blockraft_files::dag::walk::{VisitedBlock, DagWalk, WalkOptions};
 ///
 /// let leaf = Block::hash(HashCode::Sha2_256, "leaf");
 /// let node = format!(r#"{{"leaf":{{"/":"{}"}}}}"#, leaf.cid(Codec::RAW));
@@ -35,8 +35,8 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 ///     }
 ///     while let Some(visit) = walk.next_visit()? {
 ///         match visit {
-///             WalkVisit::Block { block, .. } => visited.push(block),
-///             WalkVisit::Missing { cid, .. } => panic!("no block {cid}"),
+///             VisitedBlock::Block { block, .. } => visited.push(block),
+///             VisitedBlock::Missing { cid, .. } => panic!("no block {cid}"),
 ///         }
 ///     }
 /// }
@@ -51,7 +51,7 @@ pub struct DagWalk {
     /// The visited CIDs, normalised to CIDv1 unless `is_by_cid` is set.
     seen: BTreeSet<Cid>,
     is_by_cid: bool,
-    asked: BTreeMap<Multihash, RequestState>,
+    asked: BTreeMap<Multihash, BlockRequestState>,
     /// The number of blocks in `asked` that have no response yet.
     in_flight: usize,
     /// The memory used by blocks that arrived before the walk reached them.
@@ -70,7 +70,7 @@ pub struct WalkOptions {
     /// The treatment of a second link to a block.
     pub repeats: DuplicatePolicy,
     /// The treatment of blocks with an unknown codec.
-    pub unknown_codecs: UnknownCodecs,
+    pub unknown_codecs: UnknownCodecPolicy,
     /// Budgets. Beyond any budget the walk fails.
     pub budgets: WalkLimits,
     /// Limits on the links of each block.
@@ -105,7 +105,7 @@ pub enum DuplicatePolicy {
 
 /// The treatment of blocks with a codec unknown to [`links`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum UnknownCodecs {
+pub enum UnknownCodecPolicy {
     /// The walk fails. Use this for pins, which must not miss any link.
     #[default]
     Refused,
@@ -128,7 +128,7 @@ pub struct WalkLimits {
 
 /// One visit of a [`DagWalk`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WalkVisit {
+pub enum VisitedBlock {
     /// A block.
     Block {
         /// The CID in the link, or the root.
@@ -159,7 +159,7 @@ pub enum WalkError {
         /// The block.
         cid: Box<Cid>,
         /// The cause.
-        source: LinksError,
+        source: ReadLinksError,
     },
     /// A budget is spent.
     #[error("the DAG traversal at {cid} exceeds the limit of {budget} {of}")]
@@ -188,7 +188,7 @@ struct PendingVisit {
 }
 
 #[derive(Debug)]
-enum RequestState {
+enum BlockRequestState {
     Awaited,
     Here(Block),
     Lacking,
@@ -238,7 +238,7 @@ impl DagWalk {
             }
             is_next = false;
             if !self.asked.contains_key(multihash) {
-                self.asked.insert(*multihash, RequestState::Awaited);
+                self.asked.insert(*multihash, BlockRequestState::Awaited);
                 self.in_flight += 1;
                 wanted.push(*multihash);
             }
@@ -248,18 +248,18 @@ impl DagWalk {
 
     /// Takes a wanted block. Other blocks are dropped.
     pub fn supply(&mut self, block: Block) {
-        if let Some(request_state @ RequestState::Awaited) = self.asked.get_mut(block.multihash()) {
+        if let Some(request_state @ BlockRequestState::Awaited) = self.asked.get_mut(block.multihash()) {
             self.in_flight -= 1;
             self.held_bytes += held_bytes(&block);
-            *request_state = RequestState::Here(block);
+            *request_state = BlockRequestState::Here(block);
         }
     }
 
     /// Reports that a wanted block is unavailable.
     pub fn lack(&mut self, multihash: Multihash) {
-        if let Some(request_state @ RequestState::Awaited) = self.asked.get_mut(&multihash) {
+        if let Some(request_state @ BlockRequestState::Awaited) = self.asked.get_mut(&multihash) {
             self.in_flight -= 1;
-            *request_state = RequestState::Lacking;
+            *request_state = BlockRequestState::Lacking;
         }
     }
 
@@ -311,8 +311,8 @@ impl DagWalk {
         let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
         let cid = cids.find(|cid| cid.multihash().is_some() && !self.is_seen(cid))?;
         match self.asked.get(cid.multihash()?)? {
-            RequestState::Here(block) => Some((cid, block)),
-            RequestState::Awaited | RequestState::Lacking => None,
+            BlockRequestState::Here(block) => Some((cid, block)),
+            BlockRequestState::Awaited | BlockRequestState::Lacking => None,
         }
     }
 
@@ -327,7 +327,7 @@ impl DagWalk {
     /// # Errors
     ///
     /// [`WalkError`]. Every later call gives the same error.
-    pub fn next_visit(&mut self) -> Result<Option<WalkVisit>, WalkError> {
+    pub fn next_visit(&mut self) -> Result<Option<VisitedBlock>, WalkError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
         }
@@ -344,7 +344,7 @@ impl DagWalk {
         self.pending.is_empty() && self.failed.is_none()
     }
 
-    fn advance(&mut self) -> Result<Option<WalkVisit>, WalkError> {
+    fn advance(&mut self) -> Result<Option<VisitedBlock>, WalkError> {
         loop {
             let Some(PendingVisit { cid, depth }) = self.pending.pop() else { return Ok(None) };
             if self.is_seen(&cid) {
@@ -359,16 +359,16 @@ impl DagWalk {
                 CidTarget::Stored(multihash) => *multihash,
             };
             match self.asked.remove(&multihash) {
-                Some(RequestState::Here(block)) => {
+                Some(BlockRequestState::Here(block)) => {
                     self.held_bytes -= held_bytes(&block);
                     self.remember(&cid)?;
                     self.count(&cid, &block)?;
                     let links = self.follow(&cid, block.bytes(), depth)?;
-                    return Ok(Some(WalkVisit::Block { cid, block, depth, links }));
+                    return Ok(Some(VisitedBlock::Block { cid, block, depth, links }));
                 }
-                Some(RequestState::Lacking) => {
+                Some(BlockRequestState::Lacking) => {
                     self.remember(&cid)?;
-                    return Ok(Some(WalkVisit::Missing { cid, depth }));
+                    return Ok(Some(VisitedBlock::Missing { cid, depth }));
                 }
                 awaited => {
                     self.asked.extend(awaited.map(|awaited| (multihash, awaited)));
@@ -416,7 +416,9 @@ impl DagWalk {
         let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
             (Ok(found), _) => found,
             // Earlier releases export any bytes under the codec dag-jose.
-            (Err(LinksError::UnknownCodec { .. } | LinksError::DagJose(_)), UnknownCodecs::Leaves) => Vec::new(),
+            (Err(ReadLinksError::UnknownCodec { .. } | ReadLinksError::DagJose(_)), UnknownCodecPolicy::Leaves) => {
+                Vec::new()
+            }
             (Err(source), _) => return Err(WalkError::Links { cid: Box::new(cid.clone()), source }),
         };
         self.links += found.len() as u64;
@@ -447,7 +449,7 @@ impl Default for WalkOptions {
         Self {
             scope: DagScope::default(),
             repeats: DuplicatePolicy::default(),
-            unknown_codecs: UnknownCodecs::default(),
+            unknown_codecs: UnknownCodecPolicy::default(),
             budgets: WalkLimits::default(),
             links: LinksLimits::WIDE,
             parallel: 32,

@@ -8,10 +8,10 @@ use rustix::fs::OFlags;
 use thiserror::Error;
 use tokio::fs::File;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::add::{AddedFile, add_file_naming};
 use crate::disk::cache::FileCache;
-use crate::disk::scan::{DirectoryScan, ReadPathError, ScannedEntry, ScannedKind};
+use crate::disk::scan::{DirectoryScan, ReadPathError, ScannedEntry, ScannedEntryKind};
 use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
 use crate::writing::{BlockSink, WriteProgress, write};
@@ -28,7 +28,7 @@ pub enum AddPathError {
     Tree(#[from] TreeError),
     /// The blocks can't be put.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
 }
 
 /// Adds a file, a link or a whole directory, and returns the root once all blocks are stored.
@@ -96,9 +96,9 @@ async fn insert(
             let own = found.own;
             name.get_or_insert_with(|| in_tree.clone());
             match found.kind {
-                ScannedKind::Directory => tree.insert_directory_with(in_tree, own).await?,
-                ScannedKind::Link { target } => tree.insert_link(in_tree, target, own).await?,
-                ScannedKind::File { .. } => {
+                ScannedEntryKind::Directory => tree.insert_directory_with(in_tree, own).await?,
+                ScannedEntryKind::Link { target } => tree.insert_link(in_tree, target, own).await?,
+                ScannedEntryKind::File { .. } => {
                     let file = add_found(sink, &found, options, cache.as_deref_mut()).await;
                     let file = file.map_err(|source| ReadPathError { path: found.on_disk, source })?;
                     tree.insert_file(in_tree, file).await?;

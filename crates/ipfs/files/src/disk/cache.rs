@@ -16,9 +16,9 @@ use blockraft_blocks::{Cid, HashCode, Multihash};
 use blockraft_platform::durable_file;
 use bytes::Bytes;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::add::AddedFile;
-use crate::disk::scan::{ScannedEntry, ScannedKind};
+use crate::disk::scan::{ScannedEntry, ScannedEntryKind};
 use crate::disk::unfinished::UnfinishedPath;
 use crate::offload::offload;
 use crate::tree::TreeOptions;
@@ -66,8 +66,8 @@ impl FileCache {
     ///
     /// # Errors
     ///
-    /// [`AccessError`] if the presence of a block is unknown.
-    pub async fn forget_missing<A: BlockAccess + ?Sized>(&mut self, access: &A) -> Result<(), AccessError> {
+    /// [`BlockAccessError`] if the presence of a block is unknown.
+    pub async fn forget_missing<A: BlockAccess + ?Sized>(&mut self, access: &A) -> Result<(), BlockAccessError> {
         let mut asked = Vec::new();
         let mut lacking = HashSet::new();
         for (key, record) in &self.known {
@@ -126,7 +126,7 @@ impl FileCache {
 
     /// The cache key of a file. `None` for a pipe, and for a file so new that another change might get the same times.
     pub(super) fn key(&mut self, found: &ScannedEntry, options: TreeOptions) -> Option<Multihash> {
-        let (ScannedKind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
+        let (ScannedEntryKind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
@@ -213,7 +213,7 @@ fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
 async fn keys_of_absent<A: BlockAccess + ?Sized>(
     access: &A,
     asked: &mut Vec<(Bytes, Multihash)>,
-) -> Result<Vec<Bytes>, AccessError> {
+) -> Result<Vec<Bytes>, BlockAccessError> {
     let (keys, names): (Vec<_>, Vec<_>) = asked.drain(..).unzip();
     let present = if names.is_empty() { Vec::new() } else { access.has_blocks(&names).await? };
     Ok(keys.into_iter().zip(present).filter_map(|(key, is_present)| (!is_present).then_some(key)).collect())

@@ -27,7 +27,7 @@ use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::metadata::Metadata;
 use crate::disk::free_name::rename_if_free;
 use crate::disk::partial::{FileComparison, PartialFile};
-use crate::disk::stamp::{DirectoryStamps, early_mode, is_stamped, stamp, stamp_time, unlock_directory};
+use crate::disk::stamp::{PendingDirectoryMetadata, early_mode, is_stamped, stamp, stamp_time, unlock_directory};
 use crate::disk::unfinished::UnfinishedPath;
 use crate::list::{ListError, list};
 use crate::offload::{SHORT_BYTES_MAX, offload, offload_if};
@@ -233,9 +233,9 @@ impl RestoreContext<'_> {
         root: Cid,
         path: &Path,
         skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
-    ) -> Result<(RestoreSummary, DirectoryStamps), RestoreError> {
+    ) -> Result<(RestoreSummary, PendingDirectoryMetadata), RestoreError> {
         let mut restored = RestoreSummary::default();
-        let mut stamps = DirectoryStamps::default();
+        let mut stamps = PendingDirectoryMetadata::default();
         let mut entries = 0_u64;
         let mut dirs = Vec::new();
         restored.count(self.make(root, path.to_owned()).await?, &mut dirs);

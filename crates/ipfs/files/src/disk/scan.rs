@@ -33,8 +33,8 @@ pub struct ReadPathError {
 pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, ReadPathError> {
     let scan = DirectoryScan::new(path, options);
     let bytes = |found: ScannedEntry| match found.kind {
-        ScannedKind::File { bytes } => bytes,
-        ScannedKind::Directory | ScannedKind::Link { .. } => Some(0),
+        ScannedEntryKind::File { bytes } => bytes,
+        ScannedEntryKind::Directory | ScannedEntryKind::Link { .. } => Some(0),
     };
     offload(move || scan.map(|found| found.map(bytes)).sum()).await
 }
@@ -49,13 +49,13 @@ pub(super) struct DirectoryScan {
 pub(super) struct ScannedEntry {
     pub(super) on_disk: PathBuf,
     pub(super) in_tree: Bytes,
-    pub(super) kind: ScannedKind,
+    pub(super) kind: ScannedEntryKind,
     /// The mode and the time on the disk.
     pub(super) own: Metadata,
     pub(super) status: fs::Metadata,
 }
 
-pub(super) enum ScannedKind {
+pub(super) enum ScannedEntryKind {
     File { bytes: Option<u64> },
     Directory,
     Link { target: Bytes },
@@ -79,21 +79,21 @@ impl DirectoryScan {
             names.retain(|name| self.options.hidden || !name.as_bytes().starts_with(b"."));
             names.sort_unstable();
             self.pending.extend(names.iter().rev().map(|name| (path.join(name), Some(in_tree.clone()))));
-            ScannedKind::Directory
+            ScannedEntryKind::Directory
         } else if metadata.is_file() {
-            ScannedKind::File { bytes: Some(metadata.len()) }
+            ScannedEntryKind::File { bytes: Some(metadata.len()) }
         } else if dir.is_none() && (metadata.file_type().is_fifo() || is_descriptor(path)) {
-            ScannedKind::File { bytes: None }
+            ScannedEntryKind::File { bytes: None }
         } else if metadata.is_symlink() {
-            ScannedKind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
+            ScannedEntryKind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
         } else {
             return Err(io::Error::new(io::ErrorKind::Unsupported, "not a file, directory or symbolic link"));
         };
         let modified = UnixFsTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() as u32 };
         let own = match kind {
             // The mode and the time of a pipe say nothing about the data.
-            ScannedKind::File { bytes: None } => Metadata::NONE,
-            ScannedKind::File { .. } | ScannedKind::Directory | ScannedKind::Link { .. } => {
+            ScannedEntryKind::File { bytes: None } => Metadata::NONE,
+            ScannedEntryKind::File { .. } | ScannedEntryKind::Directory | ScannedEntryKind::Link { .. } => {
                 Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
             }
         };

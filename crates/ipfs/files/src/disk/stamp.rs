@@ -13,11 +13,11 @@ use crate::dag::unixfs::UnixFsTime;
 ///
 /// Their metadata is applied last, because a new entry changes a directory's time, and a mode may forbid new entries.
 #[derive(Debug, Default)]
-pub(super) struct DirectoryStamps {
+pub(super) struct PendingDirectoryMetadata {
     directories: Vec<(PathBuf, Metadata)>,
 }
 
-impl DirectoryStamps {
+impl PendingDirectoryMetadata {
     pub(super) fn push(&mut self, path: &Path, metadata: Metadata) {
         if !metadata.is_empty() {
             self.directories.push((path.to_owned(), metadata));

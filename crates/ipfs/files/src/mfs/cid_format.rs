@@ -4,7 +4,7 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use bytes::Bytes;
 
-use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::profile::{BlockWithCid, UnixFsProfile};
 use crate::dag::unixfs_options::UnixFsOptions;
 
 /// The CID version and hash function for new blocks. New entries inherit the format of their directory.
@@ -26,18 +26,18 @@ impl CidFormat {
         }
     }
 
-    pub(super) fn name(self, codec: Codec, bytes: impl Into<Bytes>) -> NamedBlock {
+    pub(super) fn name(self, codec: Codec, bytes: impl Into<Bytes>) -> BlockWithCid {
         let block = Block::hash(self.unixfs_options().hash, bytes);
         let short = (self == Self::V0 && codec == Codec::DAG_PB).then(|| Cid::v0(*block.multihash()).ok());
-        NamedBlock { cid: short.flatten().unwrap_or_else(|| block.cid(codec)), block }
+        BlockWithCid { cid: short.flatten().unwrap_or_else(|| block.cid(codec)), block }
     }
 
     /// Kubo's defaults with this CID format.
     pub(super) fn unixfs_options(self) -> UnixFsOptions {
         match self {
-            Self::V0 => Profile::UNIXFS_V0_2015.into(),
+            Self::V0 => UnixFsProfile::UNIXFS_V0_2015.into(),
             Self::V1(hash) => {
-                let mut unixfs_options = UnixFsOptions::from(Profile::KUBO_CID_V1);
+                let mut unixfs_options = UnixFsOptions::from(UnixFsProfile::KUBO_CID_V1);
                 unixfs_options.hash = hash;
                 unixfs_options
             }

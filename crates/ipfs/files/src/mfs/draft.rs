@@ -32,7 +32,7 @@ pub struct MfsDraft<'a> {
 /// The result of a draft.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct StoredDraft {
+pub struct StoredMfsDraft {
     /// The new root.
     pub root: Cid,
     /// The directories' new blocks.
@@ -180,14 +180,14 @@ impl<'a> MfsDraft<'a> {
     /// # Errors
     ///
     /// [`MfsError::Access`]; some of the blocks may be stored.
-    pub async fn store(self) -> Result<StoredDraft, MfsError> {
+    pub async fn store(self) -> Result<StoredMfsDraft, MfsError> {
         let MfsTree { blocks: access, root } = self.tree;
         let (cids, blocks): (_, Vec<_>) =
             access.take_below(&root).into_iter().map(|named| (named.cid, named.block)).unzip();
         if !blocks.is_empty() {
             put(&access, blocks).await?;
         }
-        Ok(StoredDraft { root, blocks: cids })
+        Ok(StoredMfsDraft { root, blocks: cids })
     }
 
     async fn make_directory(

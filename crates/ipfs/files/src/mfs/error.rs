@@ -4,7 +4,7 @@ use std::io;
 
 use thiserror::Error;
 
-use crate::access::AccessError;
+use crate::access::BlockAccessError;
 use crate::dag::directory::{EditDirectoryError, ReadDirectoryError};
 use crate::dag::file::ReadFileError;
 use crate::dag::node::ReadNodeError;
@@ -65,7 +65,7 @@ pub enum MfsError {
     Fetch(#[from] FetchError),
     /// Blocks can't be put.
     #[error(transparent)]
-    Access(#[from] AccessError),
+    Access(#[from] BlockAccessError),
     /// A block is neither raw nor UnixFS.
     #[error(transparent)]
     Node(#[from] ReadNodeError),

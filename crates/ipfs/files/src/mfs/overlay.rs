@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use parking_lot::Mutex;
 
-use crate::access::{AccessError, BlockAccess};
+use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::dag_pb::PbNode;
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::memory_budget::MemoryBudget;
 
 /// Reads see the new blocks. Puts go to the store at once.
@@ -24,7 +24,7 @@ impl<'a> BlockOverlay<'a> {
         Self { stored, new: Mutex::default(), read: Mutex::default() }
     }
 
-    pub(super) fn add(&self, blocks: impl IntoIterator<Item = NamedBlock>) {
+    pub(super) fn add(&self, blocks: impl IntoIterator<Item = BlockWithCid>) {
         self.new.lock().extend(blocks.into_iter().map(|named| (*named.block.multihash(), named.block)));
     }
 
@@ -33,7 +33,7 @@ impl<'a> BlockOverlay<'a> {
     }
 
     /// Takes the new blocks that `root` leads to. The others belonged to intermediate versions.
-    pub(super) fn take_below(&self, root: &Cid) -> Vec<NamedBlock> {
+    pub(super) fn take_below(&self, root: &Cid) -> Vec<BlockWithCid> {
         let mut new = self.new.lock();
         let mut ahead = vec![root.clone()];
         let mut found = Vec::new();
@@ -41,7 +41,7 @@ impl<'a> BlockOverlay<'a> {
             if let Some(block) = cid.multihash().and_then(|name| new.remove(name)) {
                 let node = PbNode::decode_shared(block.bytes()).unwrap_or_default();
                 ahead.extend(node.links.into_iter().map(|link| link.cid));
-                found.push(NamedBlock { cid, block });
+                found.push(BlockWithCid { cid, block });
             }
         }
         found
@@ -67,11 +67,11 @@ impl BlockAccess for BlockOverlay<'_> {
         self.stored.memory_budget()
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.stored.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let mut found: Vec<Option<Block>> = names.iter().map(|name| self.at_hand(name)).collect();
         let wanted = names.iter().zip(&mut found).filter(|(_, block)| block.is_none());
         let (wanted, slots): (Vec<Multihash>, Vec<_>) = wanted.map(|(name, slot)| (*name, slot)).unzip();
@@ -83,7 +83,7 @@ impl BlockAccess for BlockOverlay<'_> {
         Ok(found)
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         let stored = self.stored.has_blocks(names).await?;
         let new = self.new.lock();
         Ok(names.iter().zip(stored).map(|(name, is_stored)| is_stored || new.contains_key(name)).collect())

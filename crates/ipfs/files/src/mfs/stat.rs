@@ -7,7 +7,7 @@ use crate::access::BlockAccess;
 use crate::dag::dag_pb::PbNode;
 use crate::dag::metadata::Metadata;
 use crate::dag::node::UnixFsNode;
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::fetch::fetch;
 use crate::mfs::cid_format::CidFormat;
@@ -78,7 +78,7 @@ pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
 }
 
 /// The block of a node under `codec`. A raw block holds the node's bytes alone.
-pub(super) fn encode(node: &UnixFsNode, codec: Codec, cid_format: CidFormat) -> (MfsStat, NamedBlock) {
+pub(super) fn encode(node: &UnixFsNode, codec: Codec, cid_format: CidFormat) -> (MfsStat, BlockWithCid) {
     let bytes = match codec {
         Codec::RAW => node.message.data.clone().unwrap_or_default(),
         _ => PbNode { links: node.links.clone(), data: Some(node.message.encode().into()) }.encode().into(),

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::add::{AddError, add, add_file};
 use crate::cat::cat;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::tests::store::{Counted, SMALL, run};
 use crate::writing::{BlockSink, WriteProgress, write};
 
@@ -39,7 +39,7 @@ fn a_long_file_is_put_in_requests_of_a_mebibyte_and_progress_is_told() {
         let bytes: Vec<u8> = (0..20_u32 << 20).map(|n| (n >> 8) as u8 ^ (n >> 16) as u8).collect();
         let heard = Mutex::new(Vec::new());
         let watch = |progress: WriteProgress| heard.lock().unwrap().push(progress);
-        let file = add(&store, &bytes[..], Profile::default(), &watch).await.unwrap();
+        let file = add(&store, &bytes[..], UnixFsProfile::default(), &watch).await.unwrap();
         let heard = heard.into_inner().unwrap();
         assert!(heard.is_sorted_by_key(|progress| progress.bytes));
         // 80 leaves and the root.
@@ -57,7 +57,7 @@ fn small_files_share_requests() {
         let store = Counted::new();
         let produce = |sink: BlockSink| async move {
             for number in 0..10_000_u32 {
-                add_file(&sink, &number.to_le_bytes()[..], Profile::default()).await.unwrap();
+                add_file(&sink, &number.to_le_bytes()[..], UnixFsProfile::default()).await.unwrap();
             }
         };
         let ((), written) = write(&store, &|_| {}, produce).await.unwrap();
@@ -80,7 +80,7 @@ impl AsyncRead for Terminal {
 fn a_file_is_not_read_after_its_end() {
     run(async {
         let mut input = Terminal(vec!["one", "two", "", "later"].into_iter());
-        let file = add(&Counted::new(), &mut input, Profile::default(), &|_| {}).await.unwrap();
+        let file = add(&Counted::new(), &mut input, UnixFsProfile::default(), &|_| {}).await.unwrap();
         assert_eq!((file.file_size, input.0.next()), (6, Some("later")));
     });
 }
@@ -89,7 +89,7 @@ fn a_file_is_not_read_after_its_end() {
 fn a_refused_put_ends_the_add_at_once_even_if_the_file_never_ends() {
     run(async {
         let store = Counted { puts_max: 3, ..Counted::new() };
-        let added = add(&store, tokio::io::repeat(7), Profile::default(), &|_| {}).await;
+        let added = add(&store, tokio::io::repeat(7), UnixFsProfile::default(), &|_| {}).await;
         assert!(matches!(added, Err(AddError::Access(error)) if error.source.to_string() == "refused"));
     });
 }

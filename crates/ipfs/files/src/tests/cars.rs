@@ -8,9 +8,9 @@ use proptest::prelude::*;
 use crate::access::BlockAccess;
 use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::links::{LinksLimits, links};
-use crate::export::{BlockRecord, ExportError, export, export_large};
+use crate::export::{ExportError, ExportedCidSet, export, export_large};
 use crate::import::{ImportError, ImportSummary, import};
-use crate::missing::{MissingError, MissingLimits, missing};
+use crate::missing::{MissingBlockSearchError, MissingBlockSearchLimits, missing};
 use crate::tests::store::{Counted, SMALL, run};
 use crate::writing::{WriteProgress, Written};
 
@@ -32,7 +32,7 @@ proptest! {
             let cut = cut.index(car.len());
             let imported = import(&target, &car[..cut], CarOptions::default(), &|_| {}).await;
             let stored = target.count().await;
-            let limits = MissingLimits::default();
+            let limits = MissingBlockSearchLimits::default();
             match imported {
                 // A file that is cut between two blocks looks complete. Only the DAG reveals the truncation.
                 Ok(imported) => {
@@ -64,14 +64,14 @@ fn a_missing_block_is_named_by_the_search_and_ends_an_export() {
         let root = store.add(&[b'a'; 5].into_iter().chain(0..95).collect::<Vec<u8>>(), SMALL).await.cid;
         let leaf = Block::hash(HashCode::Sha2_256, &b"aaaaa"[..]).cid(Codec::RAW);
         store.remove(leaf.multihash().unwrap()).await;
-        let found = missing(&store, std::slice::from_ref(&root), MissingLimits::default()).await.unwrap();
+        let found = missing(&store, std::slice::from_ref(&root), MissingBlockSearchLimits::default()).await.unwrap();
         assert_eq!((found.missing, found.present), (vec![leaf.clone()], store.count().await));
         let exported = export(&store, vec![root.clone()], Vec::new(), &|_| {}).await;
         assert!(matches!(exported, Err(ExportError::Absent(absent)) if absent.cid == leaf));
 
-        let limits = MissingLimits { blocks_max: 10, ..MissingLimits::default() };
+        let limits = MissingBlockSearchLimits { blocks_max: 10, ..MissingBlockSearchLimits::default() };
         let found = missing(&store, &[root], limits).await;
-        assert!(matches!(found, Err(MissingError::TooLarge { blocks_max: 10 })), "{found:?}");
+        assert!(matches!(found, Err(MissingBlockSearchError::TooLarge { blocks_max: 10 })), "{found:?}");
     });
 }
 
@@ -121,7 +121,8 @@ fn wherever_an_import_breaks_off_no_root_lacks_blocks() {
             let imported = import(&target, &car[..], CarOptions::default(), &|_| {}).await;
             let are_there = target.has_blocks(&names).await.unwrap();
             for (root, _) in roots.iter().zip(&are_there).filter(|(_, is_there)| **is_there) {
-                let found = missing(&target, std::slice::from_ref(root), MissingLimits::default()).await.unwrap();
+                let found =
+                    missing(&target, std::slice::from_ref(root), MissingBlockSearchLimits::default()).await.unwrap();
                 assert!(found.missing.is_empty(), "after {puts_max} puts");
             }
             seen.push(are_there);
@@ -197,7 +198,7 @@ fn raw_leaves_do_not_count_for_the_limit_of_a_search() {
         let root = node_of(&names);
         store.put(&root).await;
         store.put_blocks(leaves[1..].to_vec()).await.unwrap();
-        let limits = MissingLimits { blocks_max: 1, ..MissingLimits::default() };
+        let limits = MissingBlockSearchLimits { blocks_max: 1, ..MissingBlockSearchLimits::default() };
         let found = missing(&store, &[root.cid(Codec::DAG_JSON)], limits).await.unwrap();
         assert_eq!((found.present, found.missing), (3_000, vec![names[0].clone()]));
     });
@@ -209,7 +210,7 @@ struct Record {
     asked: u64,
 }
 
-impl BlockRecord for Record {
+impl ExportedCidSet for Record {
     fn insert(&mut self, cid: &Cid) -> std::io::Result<bool> {
         self.asked += 1;
         Ok(self.names.insert(cid.to_bytes()))

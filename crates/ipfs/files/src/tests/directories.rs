@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 use futures::{FutureExt, poll};
 use tokio::task::yield_now;
 
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::disk::{Existing, RestoreError, add_path, measure, restore};
 use crate::tests::store::{Counted, SMALL};
 use crate::tree::TreeOptions;
@@ -17,7 +17,7 @@ async fn a_directory_is_added_and_restored_with_one_call_each() {
     let dir = tempfile::tempdir().unwrap();
     let original = dir.path().join("d");
     let copy = dir.path().join("copy");
-    let options = TreeOptions::new(Profile::UNIXFS_V0_2015);
+    let options = TreeOptions::new(UnixFsProfile::UNIXFS_V0_2015);
     fs::create_dir_all(original.join("e")).unwrap();
     fs::write(original.join("a"), "x").unwrap();
     fs::write(original.join(".hidden"), vec![7; 300_000]).unwrap();

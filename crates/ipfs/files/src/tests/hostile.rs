@@ -6,7 +6,7 @@ use crate::cat::{CatError, cat};
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::list::list;
-use crate::missing::{MissingLimits, missing};
+use crate::missing::{MissingBlockSearchLimits, missing};
 use crate::resolve::open;
 use crate::tests::store::{Counted, SMALL, run};
 use crate::walk::visits;
@@ -42,7 +42,7 @@ fn a_small_dag_with_endless_paths_is_searched_once() {
             store.put(&node).await;
             cid = node.cid(Codec::DAG_PB);
         }
-        assert_eq!(missing(&store, &[cid], MissingLimits::default()).await.unwrap().present, 101);
+        assert_eq!(missing(&store, &[cid], MissingBlockSearchLimits::default()).await.unwrap().present, 101);
     });
 }
 
@@ -72,7 +72,7 @@ proptest! {
                 let _ = cat(&store, cid.clone(), 0..u64::MAX).try_collect::<Vec<_>>().await;
                 let _ = list(&store, cid.clone()).try_collect::<Vec<_>>().await;
                 let _ = visits(&store, vec![cid.clone()], Default::default()).try_collect::<Vec<_>>().await;
-                let _ = missing(&store, &[cid], MissingLimits::default()).await;
+                let _ = missing(&store, &[cid], MissingBlockSearchLimits::default()).await;
             }
         });
     }

@@ -7,7 +7,7 @@ use tokio::time::{Instant, advance};
 
 use crate::cat::cat;
 use crate::dag::car::{CarEncoder, CarOptions};
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::download::download;
 use crate::export::{export, export_pieces};
 use crate::import::import;
@@ -15,7 +15,7 @@ use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 use crate::tests::store::Counted;
 
 const CHUNK: usize = 128 << 10;
-const PROFILE: Profile = Profile { chunk_bytes: CHUNK, ..Profile::KUBO_CID_V1 };
+const PROFILE: UnixFsProfile = UnixFsProfile { chunk_bytes: CHUNK, ..UnixFsProfile::KUBO_CID_V1 };
 
 fn store(chunks: usize) -> Counted {
     Counted { budget: MemoryBudget::new(chunks * CHUNK), ..Counted::new() }

@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::dag::unixfs::UnixFsTime;
 use crate::disk::{Existing, RestoreError, add_path, restore};
 use crate::tests::store::Counted;
@@ -38,7 +38,7 @@ fn make(root: &Path) {
 }
 
 fn options() -> TreeOptions {
-    TreeOptions::new(Profile::UNIXFS_V0_2015)
+    TreeOptions::new(UnixFsProfile::UNIXFS_V0_2015)
 }
 
 #[tokio::test]

@@ -4,11 +4,11 @@ use futures::TryStreamExt;
 use proptest::prelude::*;
 
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use crate::mfs::{Change, CidFormat, CopySource, MfsDraft, MfsError, MfsPath, MfsStat, WriteOptions};
 use crate::tests::store::{Counted, SMALL, run};
-use crate::{HashOnly, add_file_with, cat};
+use crate::{DiscardingBlockAccess, add_file_with, cat};
 
 fn path(text: &str) -> MfsPath {
     text.parse().unwrap()
@@ -34,7 +34,7 @@ proptest! {
     #[test]
     fn writes_at_any_offset_into_any_layout_give_the_bytes_of_a_plain_file(
         mut model in prop::collection::vec(any::<u8>(), 0..200),
-        profile in prop::sample::select(vec![SMALL, Profile { chunk_bytes: 1, ..Profile::UNIXFS_V0_2015 }, Profile::default()]),
+        profile in prop::sample::select(vec![SMALL, UnixFsProfile { chunk_bytes: 1, ..UnixFsProfile::UNIXFS_V0_2015 }, UnixFsProfile::default()]),
         writes in prop::collection::vec((0_usize..300, prop::collection::vec(any::<u8>(), 0..60), 0..6), 1..12),
     ) {
         run(async {
@@ -81,11 +81,12 @@ fn appended_leaves_form_the_trickle_layout_of_add() {
             size += leaves * 4096;
             write(&mut draft, at(size), b"").await;
         }
-        let mut unixfs_options = UnixFsOptions::from(Profile { chunk_bytes: 4096, ..Profile::UNIXFS_V0_2015 });
+        let mut unixfs_options =
+            UnixFsOptions::from(UnixFsProfile { chunk_bytes: 4096, ..UnixFsProfile::UNIXFS_V0_2015 });
         unixfs_options.layout = DagLayout::Trickle;
         let zeros = vec![0; size as usize];
         let add = async |sink| add_file_with(&sink, zeros.as_slice(), unixfs_options, Metadata::NONE).await;
-        let added = crate::write(&HashOnly, &|_| {}, add).await.unwrap().0.unwrap();
+        let added = crate::write(&DiscardingBlockAccess, &|_| {}, add).await.unwrap().0.unwrap();
         assert_eq!(draft.stat(&path("/f")).await.unwrap().cid, added.cid);
     });
 }

@@ -5,7 +5,7 @@ use crate::dag::directory::{DirectoryBuilder, symlink};
 use crate::dag::path::ContentPath;
 use crate::fetch::FetchError;
 use crate::list::{ListError, list};
-use crate::resolve::{Content, OpenError, ResolvePathError, open, resolve};
+use crate::resolve::{Content, OpenRootError, ResolvePathError, open, resolve};
 use crate::tests::store::{Counted, SMALL, run};
 
 #[test]
@@ -29,7 +29,7 @@ fn directories_are_listed_and_paths_are_followed_plain_and_sharded() {
     run(async {
         let store = Counted::new();
         for files in [3, 2_000] {
-            let profile = crate::dag::profile::Profile { directory_bytes_max: 10_000, ..SMALL };
+            let profile = crate::dag::profile::UnixFsProfile { directory_bytes_max: 10_000, ..SMALL };
             let mut directory = DirectoryBuilder::new(profile);
             for number in 0..files {
                 let file = store.add(format!("{number}").as_bytes(), SMALL).await;
@@ -59,7 +59,7 @@ fn directories_are_listed_and_paths_are_followed_plain_and_sharded() {
             let listed: Result<Vec<_>, _> = list(&store, built.cid.clone()).try_collect().await;
             assert!(matches!(listed, Err(ListError::Fetch(FetchError::Absent(_)))), "{listed:?}");
             let opened = open(&store, &built.cid).await;
-            assert!(matches!(opened, Err(OpenError::Fetch(FetchError::Absent(_)))), "{opened:?}");
+            assert!(matches!(opened, Err(OpenRootError::Fetch(FetchError::Absent(_)))), "{opened:?}");
         }
     });
 }

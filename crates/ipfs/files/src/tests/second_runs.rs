@@ -9,10 +9,10 @@ use blockraft_blocks::{Cid, HashCode, Multihash};
 use futures::FutureExt;
 use tempfile::TempDir;
 
-use crate::dag::profile::{LeafFormat, Profile};
+use crate::dag::profile::{LeafFormat, UnixFsProfile};
 use crate::disk::{Existing, FileCache, RestoreError, add_path, insert_changed, restore, resume, resume_with};
 use crate::tests::store::{Counted, SMALL};
-use crate::{BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
+use crate::{BlockSink, DiscardingBlockAccess, TreeBuilder, TreeOptions, write};
 
 fn original() -> (TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
@@ -26,7 +26,7 @@ fn original() -> (TempDir, PathBuf) {
 }
 
 async fn cid_of(path: &Path, options: TreeOptions) -> Cid {
-    add_path(&HashOnly, path, options, &|_| {}).await.unwrap().cid
+    add_path(&DiscardingBlockAccess, path, options, &|_| {}).await.unwrap().cid
 }
 
 /// Adds as if the clock showed `now`, checks the CID, and returns the number of files that weren't read.
@@ -85,7 +85,7 @@ async fn new_files_and_damaged_caches_are_not_trusted_and_other_files_stay() {
 
 #[tokio::test]
 async fn a_directory_is_completed_from_any_byte_without_the_leaves_on_the_disk() {
-    for profile in [SMALL, Profile { leaves: LeafFormat::DagPb, ..SMALL }] {
+    for profile in [SMALL, UnixFsProfile { leaves: LeafFormat::DagPb, ..SMALL }] {
         let store = Counted::new();
         let (_directory, path) = original();
         let options = TreeOptions::new(profile);

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use async_trait::async_trait;
 use blockraft_blocks::{Block, MemoryStore, Multihash, PutOutcome};
 
-use crate::access::{AccessError, BlockAccess, StoreAccess};
+use crate::access::{BlockAccess, BlockAccessError, StoreAccess};
 use crate::add::{AddedFile, add};
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::memory_budget::MemoryBudget;
 
 /// A store in memory that counts requests, and can refuse puts.
@@ -32,7 +32,7 @@ impl Counted {
         }
     }
 
-    pub(crate) async fn add(&self, bytes: &[u8], profile: Profile) -> AddedFile {
+    pub(crate) async fn add(&self, bytes: &[u8], profile: UnixFsProfile) -> AddedFile {
         add(self, bytes, profile, &|_| {}).await.unwrap()
     }
 
@@ -55,23 +55,23 @@ impl BlockAccess for Counted {
         self.budget.clone()
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         if self.puts_max <= self.puts.fetch_add(1, Ordering::Relaxed) {
-            return Err(AccessError::new("putting blocks", std::io::Error::other("refused")));
+            return Err(BlockAccessError::new("putting blocks", std::io::Error::other("refused")));
         }
         // Every request waits once, as a network does.
         tokio::task::yield_now().await;
         self.access.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         assert!(!names.is_empty());
         self.gets.fetch_add(1, Ordering::Relaxed);
         tokio::task::yield_now().await;
         self.access.get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         assert!(!names.is_empty());
         self.access.has_blocks(names).await
     }
@@ -83,4 +83,5 @@ pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
 }
 
 /// Small chunks and nodes: deep DAGs from few bytes.
-pub(crate) const SMALL: Profile = Profile { chunk_bytes: 5, links_per_node: 3, ..Profile::KUBO_CID_V1 };
+pub(crate) const SMALL: UnixFsProfile =
+    UnixFsProfile { chunk_bytes: 5, links_per_node: 3, ..UnixFsProfile::KUBO_CID_V1 };

@@ -10,13 +10,13 @@ use tokio::runtime::Builder;
 use tokio::sync::Semaphore;
 use tokio::task::{spawn_blocking, yield_now};
 
-use crate::access::HashOnly;
+use crate::access::DiscardingBlockAccess;
 use crate::add::add;
 use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::file::FileBuilder;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::decoding::{decode_offloaded, decoding_cost};
-use crate::hashing::{HashJobSize, HashQueue, PieceRead, UploadEvent};
+use crate::hashing::{HashJobSize, HashQueue, PendingInputRead, UploadEvent};
 use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
 use crate::tree::{TreeBuilder, TreeOptions};
@@ -24,17 +24,18 @@ use crate::writing::{BlockSink, write};
 
 #[test]
 fn long_files_and_tiny_chunks_are_hashed_on_another_thread() {
-    let file = async |bytes, profile| drop(add(&HashOnly, &vec![7; bytes][..], profile, &|_| {}).await.unwrap());
-    assert!(needs_blocking_thread(file(1 << 20, Profile::default())));
+    let file =
+        async |bytes, profile| drop(add(&DiscardingBlockAccess, &vec![7; bytes][..], profile, &|_| {}).await.unwrap());
+    assert!(needs_blocking_thread(file(1 << 20, UnixFsProfile::default())));
     assert!(needs_blocking_thread(file(1_000, SMALL)));
-    assert!(!needs_blocking_thread(file(1_000, Profile::default())), "the control runs in place");
+    assert!(!needs_blocking_thread(file(1_000, UnixFsProfile::default())), "the control runs in place");
 }
 
 #[test]
 fn large_directories_are_built_on_another_thread() {
     let dir = async |entries| {
         let produce = async |sink: BlockSink| drop(filled(&sink, entries).await.finish().await.unwrap());
-        write(&HashOnly, &|_| {}, produce).await.unwrap();
+        write(&DiscardingBlockAccess, &|_| {}, produce).await.unwrap();
     };
     assert!(needs_blocking_thread(dir(500)));
     assert!(!needs_blocking_thread(dir(2)), "the control runs in place");
@@ -54,7 +55,7 @@ fn large_blocks_are_decoded_on_another_thread_unless_they_are_leaves() {
 fn other_tasks_run_between_insertions() {
     let yields = |entries| {
         let produce = async |sink: BlockSink| poll!(Box::pin(filled(&sink, entries))).is_pending();
-        run(write(&HashOnly, &|_| {}, produce)).unwrap().0
+        run(write(&DiscardingBlockAccess, &|_| {}, produce)).unwrap().0
     };
     assert_eq!((yields(2), yields(100)), (false, true));
 }
@@ -67,14 +68,14 @@ async fn pieces_are_hashed_at_once_within_the_budget_and_keep_their_order() {
     let (release, released) = mpsc::channel::<()>();
     let (end, ended) = tokio::sync::oneshot::channel();
     hashing.push(size, move || released.recv().map_or(0, |()| 1));
-    assert_eq!(hashing.next_or(&mut PieceRead::new(ready(()))).await, UploadEvent::Read(()));
+    assert_eq!(hashing.next_or(&mut PendingInputRead::new(ready(()))).await, UploadEvent::Read(()));
     hashing.push(size, move || end.send(()).map_or(0, |()| 2));
-    let mut reading = PieceRead::new(ready(()));
+    let mut reading = PendingInputRead::new(ready(()));
     assert!(poll!(Box::pin(hashing.next_or(&mut reading))).is_pending(), "the budget is used up");
     ended.await.unwrap();
     release.send(()).unwrap();
     for job in [1, 2] {
-        assert_eq!(hashing.next_or(&mut PieceRead::new(pending::<()>())).await, UploadEvent::Hashed(job));
+        assert_eq!(hashing.next_or(&mut PendingInputRead::new(pending::<()>())).await, UploadEvent::Hashed(job));
     }
     assert_eq!(BUDGET.available_permits(), 1 << 20);
 }
@@ -84,7 +85,7 @@ async fn a_file_that_is_hashed_on_several_threads_keeps_its_cid() {
     let bytes: Vec<u8> = (0..4_100 * SMALL.chunk_bytes + 1).map(|n| (n % 251) as u8).collect();
     let mut builder = FileBuilder::new(SMALL);
     builder.push(bytes.clone());
-    assert_eq!(add(&HashOnly, &bytes[..], SMALL, &|_| {}).await.unwrap().cid, builder.finish().cid);
+    assert_eq!(add(&DiscardingBlockAccess, &bytes[..], SMALL, &|_| {}).await.unwrap().cid, builder.finish().cid);
 }
 
 #[test]
@@ -100,7 +101,7 @@ fn an_import_hashes_on_other_threads_and_reports_the_first_error_in_the_file() {
     }
     car.pop();
     assert!(needs_blocking_thread(async {
-        let error = import(&HashOnly, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
+        let error = import(&DiscardingBlockAccess, &car[..], CarOptions::default(), &|_| {}).await.unwrap_err();
         assert!(matches!(&error, ImportError::Verify(wrong) if *wrong.cid == blocks[1].cid(Codec::RAW)), "{error}");
     }));
 }
@@ -109,7 +110,7 @@ fn an_import_hashes_on_other_threads_and_reports_the_first_error_in_the_file() {
 async fn a_read_that_has_begun_continues_while_the_store_is_busy() {
     static BUDGET: Semaphore = Semaphore::const_new(0);
     let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
-    let mut reading = PieceRead::new(Box::pin(async {
+    let mut reading = PendingInputRead::new(Box::pin(async {
         yield_now().await;
         sender.send(()).unwrap();
     }));

@@ -7,12 +7,12 @@ use tokio::runtime::Handle;
 use tokio::task::yield_now;
 
 use crate::add::AddedFile;
-use crate::dag::directory::{BuiltNode, symlink_with};
+use crate::dag::directory::{BuiltUnixFsNode, symlink_with};
 use crate::dag::metadata::Metadata;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
-use crate::tree::outline::{TreeError, TreeOutline};
+use crate::tree::outline::{FlatDirectoryTree, TreeError};
 use crate::writing::BlockSink;
 
 /// Makes directories from paths in any order, inside of [`write()`](crate::write()).
@@ -22,7 +22,7 @@ use crate::writing::BlockSink;
 #[derive(Debug)]
 pub struct TreeBuilder<'a> {
     pub(crate) sink: &'a BlockSink,
-    outline: TreeOutline,
+    outline: FlatDirectoryTree,
     insertions: usize,
 }
 
@@ -30,7 +30,7 @@ impl<'a> TreeBuilder<'a> {
     /// A tree without entries.
     #[must_use]
     pub fn new(sink: &'a BlockSink, options: TreeOptions) -> Self {
-        Self { sink, outline: TreeOutline::new(options), insertions: 0 }
+        Self { sink, outline: FlatDirectoryTree::new(options), insertions: 0 }
     }
 
     /// Inserts a file from [`add_file`](crate::add_file).
@@ -53,7 +53,7 @@ impl<'a> TreeBuilder<'a> {
         let options = self.options();
         let is_long = target.len() > SHORT_BYTES_MAX;
         let build = move || symlink_with(&options.unixfs_options(), target, options.stored_metadata(own));
-        let BuiltNode { blocks, cid, total_size } = offload_if(is_long, build).await;
+        let BuiltUnixFsNode { blocks, cid, total_size } = offload_if(is_long, build).await;
         for named in blocks {
             self.sink.put(named.block).await;
         }
@@ -124,8 +124,8 @@ impl<'a> TreeBuilder<'a> {
         self.outline.entry_count() > SHORT_BLOCKS_MAX
     }
 
-    fn take(&mut self) -> TreeOutline {
-        let empty = TreeOutline::new(self.options());
+    fn take(&mut self) -> FlatDirectoryTree {
+        let empty = FlatDirectoryTree::new(self.options());
         mem::replace(&mut self.outline, empty)
     }
 }

@@ -1,7 +1,7 @@
 //! The options that shape a tree.
 
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::dag::unixfs_options::UnixFsOptions;
 
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
@@ -20,7 +20,7 @@ pub struct TreeOptions {
 impl TreeOptions {
     /// The default options with another profile.
     #[must_use]
-    pub fn new(profile: Profile) -> Self {
+    pub fn new(profile: UnixFsProfile) -> Self {
         Self::with_unixfs_options(profile.into())
     }
 

@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::dag::directory::{BuildDirectoryError, DirectoryBuilder};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
 
@@ -37,24 +37,24 @@ pub enum TreeError {
     Directory(#[from] BuildDirectoryError),
 }
 
-/// A tree in flat lists, so that no depth overflows the stack. Every [`OutlineIndex`] is an index into these lists.
+/// A tree in flat lists, so that no depth overflows the stack. Every [`FlatTreeIndex`] is an index into these lists.
 #[derive(Debug)]
-pub(super) struct TreeOutline {
+pub(super) struct FlatDirectoryTree {
     pub(super) options: TreeOptions,
     /// Files and links, in the order of insertion.
     #[expect(clippy::vec_box, reason = "growing a list of a million whole entries would hold the thread")]
     leaves: Vec<Box<AddedEntry>>,
     /// Begins with [`TOP`].
-    directories: Vec<OutlineDirectory>,
+    directories: Vec<FlatTreeDirectory>,
     /// The top-level entries in the order of insertion. Without a wrapping directory, names may repeat.
-    top_level: Vec<(Bytes, OutlineIndex)>,
+    top_level: Vec<(Bytes, FlatTreeIndex)>,
     pub(super) directory_path_bytes: usize,
 }
 
 #[derive(Debug, Default)]
-struct OutlineDirectory {
+struct FlatTreeDirectory {
     path: Bytes,
-    entries: BTreeMap<Bytes, OutlineIndex>,
+    entries: BTreeMap<Bytes, FlatTreeIndex>,
     /// Inserted by its own path, and not only implied by a path below.
     is_explicit: bool,
     /// The mode and the time of its first insertion.
@@ -62,7 +62,7 @@ struct OutlineDirectory {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum OutlineIndex {
+enum FlatTreeIndex {
     Leaf(usize),
     Directory(usize),
 }
@@ -72,16 +72,16 @@ struct OpenDirectory {
     name: Bytes,
     path: Bytes,
     /// The entries that the walk has yet to visit.
-    rest: vec::IntoIter<(Bytes, OutlineIndex)>,
+    rest: vec::IntoIter<(Bytes, FlatTreeIndex)>,
     builder: DirectoryBuilder,
 }
 
-impl TreeOutline {
+impl FlatDirectoryTree {
     pub(super) fn new(options: TreeOptions) -> Self {
         Self {
             options,
             leaves: Vec::new(),
-            directories: vec![OutlineDirectory::default()],
+            directories: vec![FlatTreeDirectory::default()],
             top_level: Vec::new(),
             directory_path_bytes: 0,
         }
@@ -97,13 +97,13 @@ impl TreeOutline {
 
     pub(super) fn insert_leaf(&mut self, leaf: AddedEntry) -> Result<(), TreeError> {
         let (parent, name) = self.parent_of(&leaf.path)?;
-        let outline_index = OutlineIndex::Leaf(self.leaves.len());
+        let outline_index = FlatTreeIndex::Leaf(self.leaves.len());
         match self.directories[parent].entries.get(&name).copied() {
             _ if self.holds_roots(parent) => self.top_level.push((name, outline_index)),
             None => self.link(parent, name, outline_index),
-            Some(OutlineIndex::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
-            Some(OutlineIndex::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
-            Some(OutlineIndex::Directory(_)) => return Err(TreeError::FileAndDirectory { path: leaf.path }),
+            Some(FlatTreeIndex::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
+            Some(FlatTreeIndex::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
+            Some(FlatTreeIndex::Directory(_)) => return Err(TreeError::FileAndDirectory { path: leaf.path }),
         }
         self.leaves.push(Box::new(leaf));
         Ok(())
@@ -124,7 +124,7 @@ impl TreeOutline {
     }
 
     /// Encodes and hashes all directories. One may have a million entries, so they are copied as little as possible.
-    pub(super) fn build(self) -> Result<(AddedTree, Vec<NamedBlock>), TreeError> {
+    pub(super) fn build(self) -> Result<(AddedTree, Vec<BlockWithCid>), TreeError> {
         let Self { options, leaves: boxed, directories: mut dirs, mut top_level, .. } = self;
         let mut leaves = Vec::with_capacity(boxed.len() + dirs.len());
         leaves.extend(boxed.into_iter().map(|leaf| *leaf));
@@ -132,7 +132,7 @@ impl TreeOutline {
         if options.directories_last {
             top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
-        let begin = |name, path, own, rest: Vec<(Bytes, OutlineIndex)>| {
+        let begin = |name, path, own, rest: Vec<(Bytes, FlatTreeIndex)>| {
             let builder = DirectoryBuilder::with_unixfs_options(options.unixfs_options())
                 .with_metadata(options.stored_metadata(own));
             OpenDirectory { name, path, rest: rest.into_iter(), builder }
@@ -147,15 +147,15 @@ impl TreeOutline {
         loop {
             let next = open.last_mut().map_or(&mut top_level, |dir| &mut dir.rest).next();
             let entry = match next {
-                Some((name, OutlineIndex::Leaf(leaf))) => {
+                Some((name, FlatTreeIndex::Leaf(leaf))) => {
                     let leaf: &AddedEntry = &leaves[leaf];
                     if !options.directories_last {
                         entries.push(leaf.clone());
                     }
                     Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size }
                 }
-                Some((name, OutlineIndex::Directory(dir))) => {
-                    let OutlineDirectory { path, entries: below, own, .. } = mem::take(&mut dirs[dir]);
+                Some((name, FlatTreeIndex::Directory(dir))) => {
+                    let FlatTreeDirectory { path, entries: below, own, .. } = mem::take(&mut dirs[dir]);
                     let is_root = !options.wrap && path == name;
                     if is_root || !options.skip_empty || !below.is_empty() {
                         open.push(begin(name, path, own, below.into_iter().collect()));
@@ -208,8 +208,8 @@ impl TreeOutline {
 
     fn directory(&mut self, parent: usize, name: Bytes, path: Bytes) -> Result<usize, TreeError> {
         match self.directories[parent].entries.get(&name) {
-            Some(OutlineIndex::Directory(dir)) => Ok(*dir),
-            Some(OutlineIndex::Leaf(_)) => Err(TreeError::FileAndDirectory { path }),
+            Some(FlatTreeIndex::Directory(dir)) => Ok(*dir),
+            Some(FlatTreeIndex::Leaf(_)) => Err(TreeError::FileAndDirectory { path }),
             None => Ok(self.new_directory(parent, name, path)),
         }
     }
@@ -217,12 +217,12 @@ impl TreeOutline {
     fn new_directory(&mut self, parent: usize, name: Bytes, path: Bytes) -> usize {
         let dir = self.directories.len();
         self.directory_path_bytes += path.len();
-        self.directories.push(OutlineDirectory { path, ..OutlineDirectory::default() });
-        self.link(parent, name, OutlineIndex::Directory(dir));
+        self.directories.push(FlatTreeDirectory { path, ..FlatTreeDirectory::default() });
+        self.link(parent, name, FlatTreeIndex::Directory(dir));
         dir
     }
 
-    fn link(&mut self, parent: usize, name: Bytes, outline_index: OutlineIndex) {
+    fn link(&mut self, parent: usize, name: Bytes, outline_index: FlatTreeIndex) {
         if parent == TOP {
             self.top_level.push((name.clone(), outline_index));
         }

@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::directory::{DirectoryBuilder, symlink};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::file::{BuiltFile, FileBuilder};
-use blockraft_files::dag::profile::Profile;
+use blockraft_files::dag::profile::UnixFsProfile;
 use serde_json::Value;
 
 const NAMES: [&str; 12] = [
@@ -31,9 +31,9 @@ fn every_tree_has_the_cid_of_the_importer_in_javascript() {
     for case in &cases {
         let number = |field: &str| case[field].as_u64().unwrap_or_default() as usize;
         let profile = match case["profile"].as_str().unwrap() {
-            "kubo-cid-v1" => Profile::KUBO_CID_V1,
-            "unixfs-v1-2025" => Profile::UNIXFS_V1_2025,
-            "unixfs-v0-2015" => Profile::UNIXFS_V0_2015,
+            "kubo-cid-v1" => UnixFsProfile::KUBO_CID_V1,
+            "unixfs-v1-2025" => UnixFsProfile::UNIXFS_V1_2025,
+            "unixfs-v0-2015" => UnixFsProfile::UNIXFS_V0_2015,
             other => panic!("unknown profile {other}"),
         };
         let chunk_bytes = number("chunk");
@@ -45,7 +45,8 @@ fn every_tree_has_the_cid_of_the_importer_in_javascript() {
                 file(&profile, content(random, number("size"))).cid
             }
             shape => {
-                let profile = Profile { chunk_bytes, links_per_node, directory_bytes_max: number("limit"), ..profile };
+                let profile =
+                    UnixFsProfile { chunk_bytes, links_per_node, directory_bytes_max: number("limit"), ..profile };
                 match shape {
                     "tree" => tree(random, 0, &profile, "root".to_owned()).cid,
                     "many" => many(random, number("entries"), &profile),
@@ -86,7 +87,7 @@ fn content(random: &mut Random, size: usize) -> Vec<u8> {
 }
 
 /// Builds a file from pieces of odd sizes.
-fn file(profile: &Profile, content: Vec<u8>) -> BuiltFile {
+fn file(profile: &UnixFsProfile, content: Vec<u8>) -> BuiltFile {
     let mut builder = FileBuilder::new(*profile).with_batches_of(3);
     for piece in content.chunks(profile.chunk_bytes * 5 / 3 + 1) {
         builder.push(piece.to_vec());
@@ -94,7 +95,7 @@ fn file(profile: &Profile, content: Vec<u8>) -> BuiltFile {
     builder.finish()
 }
 
-fn tree(random: &mut Random, depth: usize, profile: &Profile, name: String) -> Entry {
+fn tree(random: &mut Random, depth: usize, profile: &UnixFsProfile, name: String) -> Entry {
     let mut directory = DirectoryBuilder::new(*profile);
     for index in 0..random.below(6) + usize::from(depth == 0) {
         let name = format!("{}{index}", random.name());
@@ -113,7 +114,7 @@ fn tree(random: &mut Random, depth: usize, profile: &Profile, name: String) -> E
     directory.finish().expect("no equal hashes").into_entry(name)
 }
 
-fn many(random: &mut Random, entries: usize, profile: &Profile) -> Cid {
+fn many(random: &mut Random, entries: usize, profile: &UnixFsProfile) -> Cid {
     let mut directory = DirectoryBuilder::new(*profile);
     for index in 0..entries {
         let name = format!("{index}-{}", random.name());

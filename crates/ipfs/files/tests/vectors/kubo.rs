@@ -6,7 +6,7 @@
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::Profile;
+use blockraft_files::dag::profile::UnixFsProfile;
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
@@ -14,8 +14,8 @@ const KIB: u64 = 1 << 10;
 
 #[test]
 fn files_around_a_chunk_and_around_a_full_node() {
-    let old = Profile::UNIXFS_V0_2015;
-    let new = Profile::UNIXFS_V1_2025;
+    let old = UnixFsProfile::UNIXFS_V0_2015;
+    let new = UnixFsProfile::UNIXFS_V1_2025;
     let cases = [
         (old, "chunk-v0-seed", 256 * KIB, "QmWmRj3dFDZdb6ABvbmKhEL6TmPbAfBZ1t5BxsEyJrcZhE"),
         (old, "chunk-v0-seed", 256 * KIB + 1, "QmYyLxtzZyW22zpoVAtKANLRHpDjZtNeDjQdJrcQNWoRkJ"),
@@ -43,8 +43,8 @@ fn files_around_a_chunk_and_around_a_full_node() {
 
 #[test]
 fn directories_at_the_limit_and_a_byte_above() {
-    let old = Profile::UNIXFS_V0_2015;
-    let new = Profile::UNIXFS_V1_2025;
+    let old = UnixFsProfile::UNIXFS_V0_2015;
+    let new = UnixFsProfile::UNIXFS_V1_2025;
     let cases = [
         (old, "hamt-unixfs-v0-2015", 4096, 30, 30, "QmX5GtRk3TSSEHtdrykgqm4eqMEn3n2XhfkFAis5fjyZmN"),
         (old, "hamt-unixfs-v0-2015", 4033, 31, 31, "QmeMiJzmhpJAUgynAcxTQYek5PPKgdv3qEvFsdV3XpVnvP"),
@@ -63,8 +63,8 @@ fn directories_at_the_limit_and_a_byte_above() {
 
 #[test]
 fn directories_with_numbered_files() {
-    let old = Profile::UNIXFS_V0_2015;
-    let new = Profile::KUBO_CID_V1;
+    let old = UnixFsProfile::UNIXFS_V0_2015;
+    let new = UnixFsProfile::KUBO_CID_V1;
     let cases = [
         (old, 1..=5960, "QmWfjnRWRvdvYezQWnfbvrvY7JjrpevsE9cato1x76UqGr"),
         (old, 6..=5960, "QmbVxi5zDdzytrjdufUejM92JsWj8wGVmukk6tiPce3p1m"),
@@ -77,7 +77,7 @@ fn directories_with_numbered_files() {
     }
 }
 
-fn directory(profile: Profile, files: impl Iterator<Item = (Vec<u8>, String)>) -> String {
+fn directory(profile: UnixFsProfile, files: impl Iterator<Item = (Vec<u8>, String)>) -> String {
     let mut directory = DirectoryBuilder::new(profile);
     for (name, content) in files {
         let mut builder = FileBuilder::new(profile);

@@ -1,20 +1,20 @@
 //! Test vectors of the UnixFS specification.
 
-use blockraft_files::dag::directory::{BuiltNode, DirectoryBuilder};
+use blockraft_files::dag::directory::{BuiltUnixFsNode, DirectoryBuilder};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::profile::{LeafFormat, UnixFsProfile};
 
-const RAW: Profile = Profile::KUBO_CID_V1;
-const WRAPPED: Profile = Profile { leaves: LeafFormat::DagPb, ..RAW };
+const RAW: UnixFsProfile = UnixFsProfile::KUBO_CID_V1;
+const WRAPPED: UnixFsProfile = UnixFsProfile { leaves: LeafFormat::DagPb, ..RAW };
 
-fn file(profile: Profile, name: &'static str, content: &'static str) -> Entry {
+fn file(profile: UnixFsProfile, name: &'static str, content: &'static str) -> Entry {
     let mut builder = FileBuilder::new(profile);
     builder.push(content);
     builder.finish().into_entry(name)
 }
 
-fn directory(entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
+fn directory(entries: impl IntoIterator<Item = Entry>) -> BuiltUnixFsNode {
     let mut directory = DirectoryBuilder::new(RAW);
     for entry in entries {
         directory.add(entry).expect("a safe name");

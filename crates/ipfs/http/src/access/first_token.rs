@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 /// A member's cached knowledge of whether the cluster has ever had a token.
 #[derive(Debug, Default)]
-pub(crate) struct FirstToken {
+pub(crate) struct TokenExistenceCache {
     /// Never reset: revoking the last token doesn't open the node.
     is_seen: AtomicBool,
     /// The position at which the replica last had no token, which saves the lookup while nothing is written.
@@ -36,7 +36,7 @@ pub(super) enum ReplicaFreshness {
     Current,
 }
 
-impl FirstToken {
+impl TokenExistenceCache {
     pub(super) async fn was_created(&self, node: &Node, freshness: ReplicaFreshness) -> Result<bool, ReadError> {
         // If the replica has a token, no quorum is needed to decide.
         if self.is_in_replica(node).await? {
@@ -86,15 +86,18 @@ const LEASE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_catalog::{OnRestore, Reserved};
+    use blockraft_catalog::{ReferenceRestorePolicy, ReservedReferenceKind};
 
     use super::prefix;
 
     #[test]
     fn the_prefix_covers_the_tokens_and_the_marker_and_no_other_kind() {
-        let kinds = [OnRestore::KeptWithTokens, OnRestore::Kept, OnRestore::Dropped].into_iter();
-        let covered = Vec::from_iter(kinds.flat_map(OnRestore::prefixes).filter(|kind| kind.starts_with(prefix())));
-        assert_eq!(covered, [Reserved::Token.prefix(), Reserved::TokensRequired.prefix()]);
-        assert_eq!(Reserved::TokensRequired.prefix(), "blockraft/tokens-required", "the name is stored");
+        let kinds =
+            [ReferenceRestorePolicy::KeptWithTokens, ReferenceRestorePolicy::Kept, ReferenceRestorePolicy::Dropped]
+                .into_iter();
+        let covered =
+            Vec::from_iter(kinds.flat_map(ReferenceRestorePolicy::prefixes).filter(|kind| kind.starts_with(prefix())));
+        assert_eq!(covered, [ReservedReferenceKind::Token.prefix(), ReservedReferenceKind::TokensRequired.prefix()]);
+        assert_eq!(ReservedReferenceKind::TokensRequired.prefix(), "blockraft/tokens-required", "the name is stored");
     }
 }

@@ -6,13 +6,13 @@ use std::io;
 use blockraft_blocks::Cid;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::internal::{LinkStack, MemoryReservation};
-use blockraft_files::{AccessError, BlockAccess, ListError, list};
+use blockraft_files::{BlockAccess, BlockAccessError, ListError, list};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use tokio::task::coop::consume_budget;
 
-use crate::read_ahead::{EntryAccess, entries_ahead, read_roots};
+use crate::read_ahead::{PrefetchedEntryAccess, entries_ahead, read_roots};
 
 /// Only the innermost directory stays decoded in memory. The entries of the others wait in a [`LinkStack`].
 pub(super) struct OpenDirectories<A> {
@@ -24,7 +24,7 @@ pub(super) struct OpenDirectories<A> {
 }
 
 /// An entry with access to its blocks, or an error.
-type ListedEntry<A> = Result<(Entry, EntryAccess<A>), ListError>;
+type ListedEntry<A> = Result<(Entry, PrefetchedEntryAccess<A>), ListError>;
 
 struct OpenDirectory<A> {
     /// The prefetched entries. `memory` is reserved for their root blocks.
@@ -46,7 +46,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     }
 
     /// Enters a directory. The current one, if any, must be [suspended](Self::suspend).
-    pub(super) fn open(&mut self, access: EntryAccess<A>, cid: Cid) {
+    pub(super) fn open(&mut self, access: PrefetchedEntryAccess<A>, cid: Cid) {
         // Copy the name, since a slice would keep its whole block in memory.
         let detach = |entry: Entry| Entry { name: Bytes::copy_from_slice(&entry.name), ..entry };
         self.listing = Some(list(access, cid).map_ok(detach).fuse().boxed());
@@ -55,7 +55,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     }
 
     /// Moves the remaining entries of the current directory to the stack.
-    pub(super) async fn suspend(&mut self) -> Result<(), AccessError> {
+    pub(super) async fn suspend(&mut self) -> Result<(), BlockAccessError> {
         let (Some(mut listing), Some(directory)) = (self.listing.take(), self.directories.last_mut()) else {
             return Ok(());
         };
@@ -76,7 +76,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     }
 
     /// The next entry of the innermost directory that has one.
-    pub(super) async fn next(&mut self) -> Result<Option<ListedEntry<A>>, AccessError> {
+    pub(super) async fn next(&mut self) -> Result<Option<ListedEntry<A>>, BlockAccessError> {
         loop {
             // Inlined and prefetched entries are ready without waiting, so yield to other tasks now and then.
             consume_budget().await;
@@ -117,6 +117,6 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     }
 }
 
-fn stack_failed(error: io::Error) -> AccessError {
-    AccessError::new("writing an archive", error)
+fn stack_failed(error: io::Error) -> BlockAccessError {
+    BlockAccessError::new("writing an archive", error)
 }

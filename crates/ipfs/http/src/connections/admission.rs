@@ -26,7 +26,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::caller::{Caller, is_loopback};
-use crate::connections::fair_slots::{ClientKey, FairSlots, SlotClaim, SlotPermit};
+use crate::connections::fair_slots::{ClientShareKey, FairRequestSlots, RequestSlotClaim, SlotPermit};
 use crate::connections::guarded_body::hold;
 use crate::connections::source::RequestSource;
 use crate::connections::stall::StallTracker;
@@ -47,15 +47,15 @@ pub(crate) enum RoutePurpose {
 pub(crate) struct RequestSlots {
     served: Arc<HandlerState>,
     purpose: RoutePurpose,
-    requests: FairSlots,
+    requests: FairRequestSlots,
     /// The requests that wait for a slot.
-    waiting: FairSlots,
+    waiting: FairRequestSlots,
     /// The subset of requests that are uploads or have a large response.
-    transfers: FairSlots,
+    transfers: FairRequestSlots,
     /// The subset of transfers that [`is_upload`] matches.
-    uploads: FairSlots,
+    uploads: FairRequestSlots,
     /// The subset of uploads that belong to owners.
-    imports: FairSlots,
+    imports: FairRequestSlots,
     /// For refused uploads that are being read.
     drains: Semaphore,
 }
@@ -72,11 +72,11 @@ impl RequestSlots {
         Arc::new(Self {
             served: Arc::clone(served),
             purpose,
-            requests: FairSlots::default(),
-            waiting: FairSlots::default(),
-            transfers: FairSlots::default(),
-            uploads: FairSlots::default(),
-            imports: FairSlots::default(),
+            requests: FairRequestSlots::default(),
+            waiting: FairRequestSlots::default(),
+            transfers: FairRequestSlots::default(),
+            uploads: FairRequestSlots::default(),
+            imports: FairRequestSlots::default(),
             drains: Semaphore::new(DRAINS_MAX),
         })
     }
@@ -85,8 +85,8 @@ impl RequestSlots {
         let source = RequestSource::of(request.extensions());
         let upload = StallTracker::default();
         let download = StallTracker::of_response(&request);
-        let client = ClientKey::of(request.extensions().get::<Caller>(), source.address);
-        let claim = SlotClaim { client, stalls: Some([upload.clone(), download]) };
+        let client = ClientShareKey::of(request.extensions().get::<Caller>(), source.address);
+        let claim = RequestSlotClaim { client, stalls: Some([upload.clone(), download]) };
         let is_upload = is_upload(&request);
         let slots = if source.is_overflow && self.purpose == RoutePurpose::Users {
             None
@@ -119,7 +119,7 @@ impl RequestSlots {
         response.map(|body| hold(body, slots))
     }
 
-    async fn take_or_wait(&self, claim: &SlotClaim) -> Option<SlotPermit> {
+    async fn take_or_wait(&self, claim: &RequestSlotClaim) -> Option<SlotPermit> {
         let requests_max = self.requests_max();
         if let Some(slot) = self.requests.take(claim, requests_max) {
             return Some(slot);
@@ -129,11 +129,11 @@ impl RequestSlots {
     }
 
     /// Takes the scarcest slot first: aborting a stalled transfer for it frees the other slots too.
-    fn take_for_upload(&self, claim: &SlotClaim) -> Option<Vec<SlotPermit>> {
+    fn take_for_upload(&self, claim: &RequestSlotClaim) -> Option<Vec<SlotPermit>> {
         let requests_max = self.requests_max();
         let members = self.served.node.memberships().borrow().membership.members().count();
         let mut slots = Vec::new();
-        if matches!(claim.client, ClientKey::Owner(_)) {
+        if matches!(claim.client, ClientShareKey::Owner(_)) {
             slots.push(self.imports.take(claim, imports_max(members))?);
         }
         slots.push(self.uploads.take(claim, uploads_max(requests_max, members))?);

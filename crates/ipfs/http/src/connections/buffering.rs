@@ -19,7 +19,7 @@ use futures::{StreamExt, stream};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
-use crate::connections::fair_slots::{ClientKey, FairSlots, SlotClaim, SlotPermit};
+use crate::connections::fair_slots::{ClientShareKey, FairRequestSlots, RequestSlotClaim, SlotPermit};
 use crate::connections::guarded_body::hold;
 use crate::connections::stall::StallTracker;
 use crate::connections::timeouts::REQUEST_BUFFER_BYTES;
@@ -33,7 +33,7 @@ pub(crate) struct ResponseBuffers {
     response_bytes_max: usize,
     budget: MemoryBudget,
     /// Lets one response at a time grow without spare memory, so that one can always finish.
-    overdraft: FairSlots,
+    overdraft: FairRequestSlots,
 }
 
 /// The beginning of a response. Its memory stays reserved until the bytes are sent.
@@ -44,20 +44,20 @@ struct ResponseBuffer {
 }
 
 /// Why a buffer doesn't hold the complete response.
-enum TruncationCause {
+enum BufferTruncationCause {
     Failed(axum::Error),
     TooLong,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum RequestEffect {
+enum RequestMutability {
     Reads,
     Writes,
 }
 
 impl ResponseBuffers {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        Self { response_bytes_max: RESPONSE_BYTES_MAX, budget, overdraft: FairSlots::default() }
+        Self { response_bytes_max: RESPONSE_BYTES_MAX, budget, overdraft: FairRequestSlots::default() }
     }
 
     /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
@@ -65,8 +65,8 @@ impl ResponseBuffers {
     pub(crate) fn around(&self, router: Router) -> Router {
         let buffers = self.clone();
         router.layer(from_fn(move |request: Request, next: Next| {
-            let effect = if may_write(&request) { RequestEffect::Writes } else { RequestEffect::Reads };
-            let is_upload = effect == RequestEffect::Writes && !request.body().is_end_stream();
+            let effect = if may_write(&request) { RequestMutability::Writes } else { RequestMutability::Reads };
+            let is_upload = effect == RequestMutability::Writes && !request.body().is_end_stream();
             let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
             let mut charge =
                 buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { REQUEST_BUFFER_BYTES });
@@ -84,7 +84,7 @@ impl ResponseBuffers {
         }))
     }
 
-    async fn measure(&self, response: Response, effect: RequestEffect, stall: &StallTracker) -> Response {
+    async fn measure(&self, response: Response, effect: RequestMutability, stall: &StallTracker) -> Response {
         let (mut head, body) = response.into_parts();
         let mut buffer = ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), overdraft: None };
         let mut rest = body.into_data_stream();
@@ -93,15 +93,15 @@ impl ResponseBuffers {
         head.headers.remove(TRAILER);
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
-            (Err(truncation), RequestEffect::Reads) => return self.refusal(truncation),
+            (Err(truncation), RequestMutability::Reads) => return self.refusal(truncation),
             // The buffered lines report the completed writes and the failure. The missing byte marks the response as
             // broken.
-            (Err(TruncationCause::Failed(error)), RequestEffect::Writes) => {
+            (Err(BufferTruncationCause::Failed(error)), RequestMutability::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
             // An error response would hide completed writes. A later failure is reported in the last line.
-            (Err(TruncationCause::TooLong), RequestEffect::Writes) => {
+            (Err(BufferTruncationCause::TooLong), RequestMutability::Writes) => {
                 Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
             }
         };
@@ -112,23 +112,23 @@ impl ResponseBuffers {
         &self,
         buffer: &mut ResponseBuffer,
         pieces: &mut BodyDataStream,
-        effect: RequestEffect,
+        effect: RequestMutability,
         stall: &StallTracker,
-    ) -> Result<(), TruncationCause> {
+    ) -> Result<(), BufferTruncationCause> {
         while let Some(piece) = pieces.next().await {
-            let piece = piece.map_err(TruncationCause::Failed)?;
+            let piece = piece.map_err(BufferTruncationCause::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
             if buffer.bytes.len() > self.response_bytes_max {
-                return Err(TruncationCause::TooLong);
+                return Err(BufferTruncationCause::TooLong);
             }
             buffer.reservation.resize(buffer.bytes.len());
             drop(piece);
             if buffer.bytes.len() > SHORT_BYTES && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
-                    RequestEffect::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
+                    RequestMutability::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
                     // An upload may take hours, so it must not hold the overdraft permit.
-                    RequestEffect::Writes if self.budget.used() / 2 < self.budget.total() => {}
-                    RequestEffect::Writes => return Err(TruncationCause::TooLong),
+                    RequestMutability::Writes if self.budget.used() / 2 < self.budget.total() => {}
+                    RequestMutability::Writes => return Err(BufferTruncationCause::TooLong),
                 }
             }
             // No socket applies backpressure to this loop, so yield to other tasks now and then.
@@ -140,8 +140,8 @@ impl ResponseBuffers {
     /// Waits for the overdraft permit. A stalled response loses the permit as it would lose a request slot, whichever
     /// client it belongs to.
     async fn acquire_overdraft(&self, stall: &StallTracker) -> SlotPermit {
-        let client = ClientKey::Address(Ipv4Addr::UNSPECIFIED.into());
-        let claim = SlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
+        let client = ClientShareKey::Address(Ipv4Addr::UNSPECIFIED.into());
+        let claim = RequestSlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
         loop {
             if let Some(overdraft) = self.overdraft.wait(&claim, 1).await {
                 return overdraft;
@@ -149,10 +149,10 @@ impl ResponseBuffers {
         }
     }
 
-    fn refusal(&self, truncation: TruncationCause) -> Response {
+    fn refusal(&self, truncation: BufferTruncationCause) -> Response {
         let (status, message) = match truncation {
-            TruncationCause::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
-            TruncationCause::TooLong => (
+            BufferTruncationCause::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
+            BufferTruncationCause::TooLong => (
                 StatusCode::HTTP_VERSION_NOT_SUPPORTED,
                 format!(
                     "the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}",

@@ -35,7 +35,7 @@ pub(crate) enum ConnectionKind {
 
 /// How many connections an address may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ConnectionAllowance {
+pub(crate) enum PerAddressConnectionLimit {
     /// One client's share.
     Share,
     /// All free connections.
@@ -54,7 +54,7 @@ pub(crate) struct ConnectionHandle {
     client: IpAddr,
     kind: ConnectionKind,
     state: Mutex<ConnectionState>,
-    idle_close: Arc<IdleClose>,
+    idle_close: Arc<IdleEvictionSignals>,
     shared: Arc<SharedConnections>,
 }
 
@@ -82,7 +82,7 @@ enum ConnectionState {
 
 /// The signals for evicting an idle connection: `told` asks it to close, and `gone` confirms that it has.
 #[derive(Debug, Default)]
-struct IdleClose {
+struct IdleEvictionSignals {
     told: Notify,
     gone: Notify,
 }
@@ -102,14 +102,14 @@ struct ClientConnections {
     all: usize,
     /// The idle connections by sequence number, so the first has been idle for longest. Each has the time when it
     /// became idle.
-    idle: BTreeMap<u64, (Instant, Arc<IdleClose>)>,
+    idle: BTreeMap<u64, (Instant, Arc<IdleEvictionSignals>)>,
 }
 
 /// Whether a new connection can get a slot.
-enum AdmissionOutcome {
+enum ConnectionAdmissionOutcome {
     Free,
     /// The slot of an idle connection, once that has closed.
-    Behind(Arc<IdleClose>),
+    Behind(Arc<IdleEvictionSignals>),
     /// There is no slot that the client may take.
     Closed,
 }
@@ -120,19 +120,23 @@ impl ConnectionTable {
     }
 
     /// Takes a slot, if necessary after an idle connection has closed. `None` if the client can't have one.
-    pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
+    pub(crate) async fn admit(
+        &mut self,
+        address: IpAddr,
+        allowance: PerAddressConnectionLimit,
+    ) -> Option<ConnectionPermit> {
         let client = client_of(address);
         let kind = self.kind;
         let outcome = self.shared.taken.lock().try_admit(client, allowance, self.capacity, kind);
         match outcome {
-            AdmissionOutcome::Free => {}
-            AdmissionOutcome::Behind(idle_close) => {
+            ConnectionAdmissionOutcome::Free => {}
+            ConnectionAdmissionOutcome::Behind(idle_close) => {
                 idle_close.told.notify_one();
                 idle_close.gone.notified().await;
             }
-            AdmissionOutcome::Closed => return None,
+            ConnectionAdmissionOutcome::Closed => return None,
         }
-        let idle_close = Arc::<IdleClose>::default();
+        let idle_close = Arc::<IdleEvictionSignals>::default();
         let mut taken = self.shared.taken.lock();
         taken.all += 1;
         taken.clients.entry(client).or_default().all += 1;
@@ -229,17 +233,17 @@ impl OpenConnections {
     fn try_admit(
         &mut self,
         client: IpAddr,
-        allowance: ConnectionAllowance,
+        allowance: PerAddressConnectionLimit,
         capacity: usize,
         kind: ConnectionKind,
-    ) -> AdmissionOutcome {
+    ) -> ConnectionAdmissionOutcome {
         let own = self.clients.get(&client).map_or(0, |connections| connections.all);
         let is_free = match allowance {
-            ConnectionAllowance::Share => SlotUsage { own, all: self.all, capacity }.allows_another(),
-            ConnectionAllowance::All => self.all < capacity,
+            PerAddressConnectionLimit::Share => SlotUsage { own, all: self.all, capacity }.allows_another(),
+            PerAddressConnectionLimit::All => self.all < capacity,
         };
         if is_free {
-            return AdmissionOutcome::Free;
+            return ConnectionAdmissionOutcome::Free;
         }
         let loser = self.clients.iter().filter_map(|(other, connections)| {
             let (idle_sequence, (since, _)) = connections.idle.first_key_value()?;
@@ -247,15 +251,15 @@ impl OpenConnections {
             let may_lose = own < connections.all || (*other == client && may_replace_own());
             may_lose.then_some((connections.all, Reverse(*idle_sequence), *other))
         });
-        let Some((_, Reverse(idle_sequence), loser)) = loser.max() else { return AdmissionOutcome::Closed };
+        let Some((_, Reverse(idle_sequence), loser)) = loser.max() else { return ConnectionAdmissionOutcome::Closed };
         let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&idle_sequence));
-        idle.map_or(AdmissionOutcome::Closed, |(_, idle_close)| {
+        idle.map_or(ConnectionAdmissionOutcome::Closed, |(_, idle_close)| {
             self.leave(loser);
-            AdmissionOutcome::Behind(idle_close)
+            ConnectionAdmissionOutcome::Behind(idle_close)
         })
     }
 
-    fn rest(&mut self, client: IpAddr, idle_close: &Arc<IdleClose>) -> ConnectionState {
+    fn rest(&mut self, client: IpAddr, idle_close: &Arc<IdleEvictionSignals>) -> ConnectionState {
         self.idle_sequence += 1;
         self.clients
             .entry(client)

@@ -17,31 +17,31 @@ use crate::token::TokenName;
 
 /// The slots in use, by client. A client without slots takes no memory.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FairSlots {
-    slots: Arc<Mutex<SlotCounts>>,
+pub(crate) struct FairRequestSlots {
+    slots: Arc<Mutex<RequestSlotCounts>>,
 }
 
 #[derive(Debug, Default)]
-struct SlotCounts {
+struct RequestSlotCounts {
     /// The holders by slot number.
-    holders: HashMap<u64, SlotClaim>,
-    clients: HashMap<ClientKey, usize>,
+    holders: HashMap<u64, RequestSlotClaim>,
+    clients: HashMap<ClientShareKey, usize>,
     last_number: u64,
     /// In arrival order, each with its capacity.
-    waiters: VecDeque<(SlotClaim, usize, oneshot::Sender<SlotPermit>)>,
+    waiters: VecDeque<(RequestSlotClaim, usize, oneshot::Sender<SlotPermit>)>,
 }
 
 /// A request that wants or holds a slot.
 #[derive(Clone, Debug)]
-pub(crate) struct SlotClaim {
-    pub(crate) client: ClientKey,
+pub(crate) struct RequestSlotClaim {
+    pub(crate) client: ClientShareKey,
     /// The stall trackers of the upload and the response. With `None`, the request never loses its slot.
     pub(crate) stalls: Option<[StallTracker; 2]>,
 }
 
 /// Identifies the client whose share a request uses. More tokens or addresses don't enlarge an owner's share.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum ClientKey {
+pub(crate) enum ClientShareKey {
     Owner(Owner),
     Token(TokenName),
     Address(IpAddr),
@@ -50,7 +50,7 @@ pub(crate) enum ClientKey {
 /// A slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct SlotPermit {
-    fair_slots: FairSlots,
+    fair_slots: FairRequestSlots,
     number: u64,
 }
 
@@ -62,22 +62,22 @@ pub(crate) struct SlotUsage {
     pub(crate) capacity: usize,
 }
 
-impl FairSlots {
+impl FairRequestSlots {
     /// Takes one of `capacity` slots, unless the client has used up its share.
-    pub(crate) fn admit(&self, client: &ClientKey, capacity: usize) -> Option<SlotPermit> {
+    pub(crate) fn admit(&self, client: &ClientShareKey, capacity: usize) -> Option<SlotPermit> {
         let mut slots = self.slots.lock();
         let is_free = slots.usage(client, capacity).allows_another();
-        is_free.then(|| self.insert(&mut slots, SlotClaim { client: client.clone(), stalls: None }))
+        is_free.then(|| self.insert(&mut slots, RequestSlotClaim { client: client.clone(), stalls: None }))
     }
 
     /// As [`admit`](Self::admit), but if necessary aborts the longest-stalled transfer and takes its slot.
-    pub(crate) fn take(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
+    pub(crate) fn take(&self, claim: &RequestSlotClaim, capacity: usize) -> Option<SlotPermit> {
         let mut slots = self.slots.lock();
         slots.make_space(&claim.client, capacity).then(|| self.insert(&mut slots, claim.clone()))
     }
 
     /// As [`take`](Self::take), but waits up to [`SLOT_TIMEOUT`]. The caller limits the number of waiters. Cancel safe.
-    pub(crate) async fn wait(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
+    pub(crate) async fn wait(&self, claim: &RequestSlotClaim, capacity: usize) -> Option<SlotPermit> {
         let (sender, granted) = oneshot::channel();
         {
             let mut slots = self.slots.lock();
@@ -91,7 +91,7 @@ impl FairSlots {
         granted.ok().and_then(Result::ok).or_else(|| self.take(claim, capacity))
     }
 
-    fn insert(&self, slots: &mut SlotCounts, claim: SlotClaim) -> SlotPermit {
+    fn insert(&self, slots: &mut RequestSlotCounts, claim: RequestSlotClaim) -> SlotPermit {
         slots.last_number += 1;
         *slots.clients.entry(claim.client.clone()).or_default() += 1;
         slots.holders.insert(slots.last_number, claim);
@@ -99,13 +99,13 @@ impl FairSlots {
     }
 }
 
-impl SlotCounts {
-    fn usage(&self, client: &ClientKey, capacity: usize) -> SlotUsage {
+impl RequestSlotCounts {
+    fn usage(&self, client: &ClientShareKey, capacity: usize) -> SlotUsage {
         SlotUsage { own: self.clients.get(client).copied().unwrap_or(0), all: self.holders.len(), capacity }
     }
 
     /// Whether `client` can have a slot now. A client that has used up its share can only replace its own requests.
-    fn make_space(&mut self, client: &ClientKey, capacity: usize) -> bool {
+    fn make_space(&mut self, client: &ClientShareKey, capacity: usize) -> bool {
         let usage = self.usage(client, capacity);
         if usage.allows_another() {
             return true;
@@ -130,7 +130,7 @@ impl SlotCounts {
 
     /// Does nothing if the slot was taken away before.
     fn remove(&mut self, number: u64) {
-        if let Some(SlotClaim { client, .. }) = self.holders.remove(&number)
+        if let Some(RequestSlotClaim { client, .. }) = self.holders.remove(&number)
             && let Some(own) = self.clients.get_mut(&client)
         {
             *own -= 1;
@@ -141,7 +141,7 @@ impl SlotCounts {
     }
 }
 
-impl ClientKey {
+impl ClientShareKey {
     pub(crate) fn of(caller: Option<&Caller>, address: IpAddr) -> Self {
         match caller {
             Some(Caller::Holder(name, token)) => {
@@ -201,20 +201,20 @@ mod tests {
     use futures::poll;
     use tokio::time::{Instant, advance};
 
-    use super::{ClientKey, FairSlots, SlotClaim, SlotPermit};
+    use super::{ClientShareKey, FairRequestSlots, RequestSlotClaim, SlotPermit};
     use crate::connections::stall::StallTracker;
     use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
 
-    fn claim(host: u8) -> SlotClaim {
-        SlotClaim { client: ClientKey::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
+    fn claim(host: u8) -> RequestSlotClaim {
+        RequestSlotClaim { client: ClientShareKey::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
     }
 
-    fn stall(claim: &SlotClaim) -> &StallTracker {
+    fn stall(claim: &RequestSlotClaim) -> &StallTracker {
         &claim.stalls.as_ref().unwrap()[0]
     }
 
     /// Moves `bytes` and waits for more. Returns whether the transfer still runs.
-    fn transfer(claim: &SlotClaim, bytes: usize) -> bool {
+    fn transfer(claim: &RequestSlotClaim, bytes: usize) -> bool {
         let context = Context::from_waker(Waker::noop());
         let _moved = stall(claim).watch(&context, Poll::Ready(()), |()| bytes);
         stall(claim).watch(&context, Poll::<()>::Pending, |()| 0).is_pending()
@@ -222,7 +222,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_stall_ends_first_and_only_real_progress_keeps_a_slot() {
-        let fair_slots = FairSlots::default();
+        let fair_slots = FairRequestSlots::default();
         let claims = [1, 2, 3].map(claim);
         let _slots = claims.each_ref().map(|claim| fair_slots.take(claim, 3).unwrap());
         for claim in &claims {
@@ -241,7 +241,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_with_its_whole_share_ends_only_its_own_stalls() {
-        let fair_slots = FairSlots::default();
+        let fair_slots = FairRequestSlots::default();
         let claims = [1, 1, 1, 2].map(claim);
         let _slots = claims.each_ref().map(|claim| fair_slots.take(claim, 4).unwrap());
         transfer(&claims[3], 0);
@@ -254,7 +254,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiters_get_slots_in_arrival_order_or_time_out() {
-        let fair_slots = FairSlots::default();
+        let fair_slots = FairRequestSlots::default();
         let claims = [1, 2, 3].map(claim);
         let slot = fair_slots.take(&claim(4), 1).unwrap();
         let [mut cancelled, mut first, mut second] = claims.each_ref().map(|claim| Box::pin(fair_slots.wait(claim, 1)));
@@ -270,9 +270,9 @@ mod tests {
 
     #[test]
     fn greedy_clients_leave_slots_for_the_next() {
-        let fair_slots = FairSlots::default();
+        let fair_slots = FairRequestSlots::default();
         let take_all = |address: &str| -> Vec<SlotPermit> {
-            let client = ClientKey::of(None, address.parse().unwrap());
+            let client = ClientShareKey::of(None, address.parse().unwrap());
             std::iter::from_fn(|| fair_slots.admit(&client, 640)).collect()
         };
         let held = ["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "127.0.0.1"].map(take_all);

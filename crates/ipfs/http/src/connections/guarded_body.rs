@@ -10,26 +10,26 @@ use http_body::{Frame, SizeHint};
 
 /// Keeps `value` until the body and all its pieces are dropped.
 pub(crate) fn hold<T: Send + Sync + 'static>(body: Body, value: T) -> Body {
-    Body::new(GuardedBody { body, value: Arc::new(value) })
+    Body::new(GuardHoldingBody { body, value: Arc::new(value) })
 }
 
-struct GuardedBody<T> {
+struct GuardHoldingBody<T> {
     body: Body,
     value: Arc<T>,
 }
 
-struct GuardedChunk<T> {
+struct GuardHoldingChunk<T> {
     bytes: Bytes,
     _value: Arc<T>,
 }
 
-impl<T> AsRef<[u8]> for GuardedChunk<T> {
+impl<T> AsRef<[u8]> for GuardHoldingChunk<T> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl<T: Send + Sync + 'static> HttpBody for GuardedBody<T> {
+impl<T: Send + Sync + 'static> HttpBody for GuardHoldingBody<T> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -39,7 +39,7 @@ impl<T: Send + Sync + 'static> HttpBody for GuardedBody<T> {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let polled = Pin::new(&mut self.body).poll_frame(context);
         polled.map_ok(|frame| {
-            frame.map_data(|bytes| Bytes::from_owner(GuardedChunk { bytes, _value: Arc::clone(&self.value) }))
+            frame.map_data(|bytes| Bytes::from_owner(GuardHoldingChunk { bytes, _value: Arc::clone(&self.value) }))
         })
     }
 

@@ -10,7 +10,7 @@ use blockraft_files::internal::{MemoryBudget, MemoryReservation};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A stream whose reads are short until the budget has granted [`READ_BUFFER_BYTES_MAX`].
-pub(crate) struct BudgetedReads<S> {
+pub(crate) struct ReadBudgetStream<S> {
     stream: S,
     short_bytes: usize,
     budget: MemoryBudget,
@@ -18,13 +18,13 @@ pub(crate) struct BudgetedReads<S> {
     reservation: Option<MemoryReservation>,
 }
 
-impl<S> BudgetedReads<S> {
+impl<S> ReadBudgetStream<S> {
     pub(crate) const fn new(stream: S, short_bytes: usize, budget: MemoryBudget) -> Self {
         Self { stream, short_bytes, budget, reservation: None }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for BudgetedReads<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ReadBudgetStream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let Self { stream, short_bytes, budget, reservation } = self.get_mut();
         if reservation.is_some() || buffer.remaining() < *short_bytes {
@@ -42,7 +42,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for BudgetedReads<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for BudgetedReads<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for ReadBudgetStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }

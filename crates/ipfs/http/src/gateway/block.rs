@@ -14,14 +14,14 @@ use crate::gateway::error::GatewayError;
 use crate::gateway::format::ValueFormat;
 use crate::gateway::headers::{ResponseHeaders, is_download};
 use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::range::{announce, part};
-use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::streamed;
 
 /// The block at the end of the path, for clients that verify it.
 pub(crate) async fn raw(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
@@ -35,7 +35,7 @@ pub(crate) async fn raw(
 
 /// The block at the end of the path, provided that the codec fits `form`. No block is converted.
 pub(crate) async fn value(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
     form: ValueFormat,
@@ -65,7 +65,7 @@ pub(crate) fn part_of_a_block(cid: &Cid) -> GatewayError {
 }
 
 async fn send(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     cid: &Cid,
     mut headers: ResponseHeaders,
@@ -75,7 +75,7 @@ async fn send(
         return Ok(headers.unmet(status));
     }
     let (status, range) = announce(&gateway_request.headers, &mut headers, bytes);
-    if gateway_request.wants == BodyMode::HeadersOnly {
+    if gateway_request.wants == ResponseBodyPresence::HeadersOnly {
         if let Some(name) = cid.multihash()
             && access.is_lost(*name).await?
         {
@@ -93,7 +93,7 @@ async fn send(
 }
 
 /// The length, without reading the bytes.
-pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, GatewayError> {
+pub(crate) async fn length(access: &GatewayBlockAccess, cid: &Cid) -> Result<u64, GatewayError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.len() as u64),
         CidTarget::Stored(name) => {
@@ -103,7 +103,7 @@ pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, Gate
     }
 }
 
-pub(crate) async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, GatewayError> {
+pub(crate) async fn read(access: &GatewayBlockAccess, cid: &Cid) -> Result<Bytes, GatewayError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(name) => {

@@ -7,9 +7,9 @@ use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_files::dag::walk::{DuplicatePolicy, UnknownCodecs, WalkLimits, WalkOptions, WalkVisit};
+use blockraft_files::dag::walk::{DuplicatePolicy, UnknownCodecPolicy, VisitedBlock, WalkLimits, WalkOptions};
 use blockraft_files::internal::{CidMap, decode_offloaded, download_block, visits_large};
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, VisitError};
+use blockraft_files::{AbsentBlock, BlockAccess, BlockAccessError, CatError, DagVisitError, FetchError};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
@@ -19,11 +19,11 @@ use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
 use crate::gateway::entity::{EntityError, EntityReader, blocks, entity};
 use crate::gateway::error::GatewayError;
-use crate::gateway::format::{CarFormat, CarRepeats, DagScope, EntityBytes};
+use crate::gateway::format::{CarDuplicatePolicy, CarFormat, DagScope, EntityByteRange};
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
-use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::public_blocks::GatewayBlockAccess;
+use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::{streamed, unsent};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
@@ -34,7 +34,7 @@ enum CarStreamError {
     #[error(transparent)]
     Entity(#[from] EntityError),
     #[error(transparent)]
-    Visit(#[from] VisitError),
+    Visit(#[from] DagVisitError),
     #[error(transparent)]
     Reread(#[from] CatError),
     #[error(transparent)]
@@ -44,11 +44,11 @@ enum CarStreamError {
 }
 
 impl CarStreamError {
-    fn access(&self) -> Option<&AccessError> {
+    fn access(&self) -> Option<&BlockAccessError> {
         match self {
             Self::Fetch(FetchError::Access(error))
             | Self::Entity(EntityError::Fetch(FetchError::Access(error)))
-            | Self::Visit(VisitError::Access(error)) => Some(error),
+            | Self::Visit(DagVisitError::Access(error)) => Some(error),
             Self::Fetch(_) | Self::Entity(_) | Self::Visit(_) | Self::Reread(_) | Self::Record(_) | Self::TooMany => {
                 None
             }
@@ -60,7 +60,7 @@ type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarStreamError>>;
 
 /// Sends the blocks that `form` chooses.
 pub(crate) async fn car(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: PathTraversal,
     form: CarFormat,
@@ -69,7 +69,7 @@ pub(crate) async fn car(
     let end = &traversal.end;
     // Status 404 is possible only before the first byte is sent.
     length(access, end).await?;
-    let dups = if repeats == CarRepeats::Sent { "y" } else { "n" };
+    let dups = if repeats == CarDuplicatePolicy::Sent { "y" } else { "n" };
     let choice = format!("{} {scope:?} {dups}", gateway_request.path);
     let choice = Block::hash(HashCode::Sha2_256, choice.into_bytes()).cid(Codec::RAW);
     let etag = format!("W/\"{end}.car.{choice}\"");
@@ -88,13 +88,13 @@ pub(crate) async fn car(
         // All blocks below a file's root belong to the file.
         DagScope::Entity(bytes) => {
             let entity = entity(access, end, bytes).await?;
-            let is_whole_file = bytes == EntityBytes::ALL && matches!(entity, EntityReader::File(_));
+            let is_whole_file = bytes == EntityByteRange::ALL && matches!(entity, EntityReader::File(_));
             (!is_whole_file).then_some(entity)
         }
         DagScope::Block => Some(EntityReader::Block),
         DagScope::All => None,
     };
-    if gateway_request.wants == BodyMode::HeadersOnly {
+    if gateway_request.wants == ResponseBodyPresence::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
     let linked = match traversal.value.clone() {
@@ -126,27 +126,28 @@ async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, GatewayError> 
 }
 
 /// Everything below `roots`. Blocks of codecs with unknown links count as blocks without links.
-fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> CarBlockStream {
+fn all(access: GatewayBlockAccess, roots: Vec<Cid>, repeats: CarDuplicatePolicy) -> CarBlockStream {
     let repeats = match repeats {
-        CarRepeats::Sent => DuplicatePolicy::Visited,
-        CarRepeats::LeftOut => DuplicatePolicy::Skipped,
+        CarDuplicatePolicy::Sent => DuplicatePolicy::Visited,
+        CarDuplicatePolicy::LeftOut => DuplicatePolicy::Skipped,
     };
     let budgets =
         WalkLimits { links: (repeats == DuplicatePolicy::Visited).then_some(LINKS_MAX), ..WalkLimits::default() };
-    let options = WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
+    let options =
+        WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecPolicy::Leaves, ..WalkOptions::default() };
     let block = |visit| match visit {
-        WalkVisit::Block { cid, block, .. } => Ok((cid, block)),
-        WalkVisit::Missing { cid, .. } => Err(CarStreamError::from(FetchError::Absent(AbsentBlock { cid }))),
+        VisitedBlock::Block { cid, block, .. } => Ok((cid, block)),
+        VisitedBlock::Missing { cid, .. } => Err(CarStreamError::from(FetchError::Absent(AbsentBlock { cid }))),
     };
     visits_large(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
 
 /// The bytes of the file.
 fn file(
-    access: PublicBlocks,
+    access: GatewayBlockAccess,
     root: Cid,
     blocks: CarBlockStream,
-    repeats: CarRepeats,
+    repeats: CarDuplicatePolicy,
 ) -> BoxStream<'static, Result<Bytes, CarStreamError>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);
     let mut met = 0_usize;
@@ -158,7 +159,7 @@ fn file(
         if met > BLOCKS_MAX {
             return Err(CarStreamError::TooMany);
         }
-        if repeats == CarRepeats::LeftOut && !sent.add(&Cid::v1(cid.codec(), *block.multihash()))? {
+        if repeats == CarDuplicatePolicy::LeftOut && !sent.add(&Cid::v1(cid.codec(), *block.multihash()))? {
             return Ok(None);
         }
         debug_assert!(matches!(cid.target(), CidTarget::Stored(_)), "identity CIDs have no block to send");

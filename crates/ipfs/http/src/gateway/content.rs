@@ -18,18 +18,18 @@ use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::html::add_slash;
 use crate::gateway::listing::listing;
 use crate::gateway::media_type::{BEGINNING_BYTES, UNKNOWN, by_bytes, by_name};
-use crate::gateway::path_traversal::{PathRemainder, PathTraversal, ProofMode, follow};
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::path_traversal::{PathProofMode, PathRemainder, PathTraversal, follow};
+use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::range::{announce, part};
-use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::streamed;
 use crate::gateway::value_page::{value_page, wants_page};
 use crate::opened_root::OpenedRoot;
-use crate::read_ahead::EntryAccess;
+use crate::read_ahead::PrefetchedEntryAccess;
 
 /// The content at the end of the path: a file, a page for a directory, the target of a symbolic link, or a value.
 pub(crate) async fn content(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
@@ -52,7 +52,7 @@ pub(crate) async fn content(
         headers.set_modified(index.metadata().modified);
         return directory(access, gateway_request, traversal, headers).await;
     }
-    let opened = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
+    let opened = OpenedRoot::read(PrefetchedEntryAccess::new(access.clone()), end.clone()).await?;
     headers.set_modified(opened.metadata.modified);
     let name =
         gateway_request.path.names.last().map_or_else(|| end.to_string(), |name| String::from_utf8_lossy(name).into());
@@ -65,7 +65,7 @@ pub(crate) async fn content(
 
 /// The index page or the listing of the directory at the end of the path.
 async fn directory(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
     headers: ResponseHeaders,
@@ -85,25 +85,28 @@ pub(crate) fn is_unixfs(codec: Codec) -> bool {
     matches!(codec, Codec::RAW | Codec::DAG_PB)
 }
 
-type PublicFile = OpenedRoot<PublicBlocks>;
+type PublicFile = OpenedRoot<GatewayBlockAccess>;
 
 /// The index page of the directory at the end of the path.
 async fn index(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     directory: &Cid,
 ) -> Result<Option<PublicFile>, GatewayError> {
     let name = Bytes::from_static(INDEX.as_bytes());
-    let page =
-        match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, ProofMode::Dropped)
-            .await
-        {
-            Ok(traversal) if is_unixfs(traversal.end.codec()) => traversal.end,
-            Ok(_) => return Ok(None),
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),
-            Err(refusal) => return Err(refusal),
-        };
-    let page = OpenedRoot::read(EntryAccess::new(access.clone()), page).await?;
+    let page = match follow(
+        access,
+        &ContentPath { root: directory.clone(), names: vec![name.clone()] },
+        PathProofMode::Dropped,
+    )
+    .await
+    {
+        Ok(traversal) if is_unixfs(traversal.end.codec()) => traversal.end,
+        Ok(_) => return Ok(None),
+        Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),
+        Err(refusal) => return Err(refusal),
+    };
+    let page = OpenedRoot::read(PrefetchedEntryAccess::new(access.clone()), page).await?;
     if !matches!(page.content, Content::File { .. }) {
         return Ok(None);
     }
@@ -136,7 +139,7 @@ async fn file(
     };
     headers.set(header::CONTENT_TYPE, &media_type);
     headers.dispose_as_asked(gateway_request, name);
-    if gateway_request.wants == BodyMode::HeadersOnly || range.is_empty() {
+    if gateway_request.wants == ResponseBodyPresence::HeadersOnly || range.is_empty() {
         return Ok(headers.finish(status, Body::empty()));
     }
     let mut pieces = file.access.download(file.cid, range);
@@ -169,8 +172,8 @@ fn symlink(gateway_request: &GatewayRequest, mut headers: ResponseHeaders, targe
     headers.dispose_as_asked(gateway_request, name);
     let (status, range) = announce(&gateway_request.headers, &mut headers, target.len() as u64);
     match gateway_request.wants {
-        BodyMode::Bytes => headers.finish(status, Body::from(part(target, range))),
-        BodyMode::HeadersOnly => headers.finish(status, Body::empty()),
+        ResponseBodyPresence::Bytes => headers.finish(status, Body::from(part(target, range))),
+        ResponseBodyPresence::HeadersOnly => headers.finish(status, Body::empty()),
     }
 }
 

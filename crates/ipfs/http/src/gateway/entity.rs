@@ -9,14 +9,14 @@ use blockraft_files::dag::directory::{Listing, ReadDirectoryError};
 use blockraft_files::dag::file::{FileReader, ReadFileError};
 use blockraft_files::dag::step::Step;
 use blockraft_files::internal::MemoryReservation;
-use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, open};
+use blockraft_files::{AbsentBlock, BlockAccess, BlockAccessError, Content, FetchError, OpenRootError, open};
 use futures::{Stream, stream};
 use thiserror::Error;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
 use crate::gateway::error::GatewayError;
-use crate::gateway::format::EntityBytes;
+use crate::gateway::format::EntityByteRange;
 
 /// Reads an entity (a file or directory), and reports which blocks it needs.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(crate) enum EntityError {
 pub(crate) async fn entity(
     access: &impl BlockAccess,
     root: &Cid,
-    bytes: EntityBytes,
+    bytes: EntityByteRange,
 ) -> Result<EntityReader, GatewayError> {
     if !matches!(root.codec(), Codec::DAG_PB | Codec::RAW) {
         return Ok(EntityReader::Block);
@@ -56,13 +56,15 @@ pub(crate) async fn entity(
             Ok(EntityReader::File(FileReader::new(root.clone(), range)))
         }
         Ok(Content::Directory) => Ok(EntityReader::Directory(Listing::new(root.clone()))),
-        Ok(Content::Symlink { .. }) | Err(OpenError::Node(_) | OpenError::Kind { .. }) => Ok(EntityReader::Block),
+        Ok(Content::Symlink { .. }) | Err(OpenRootError::Node(_) | OpenRootError::Kind { .. }) => {
+            Ok(EntityReader::Block)
+        }
         Err(error) => Err(error.into()),
     }
 }
 
 /// The range within a file of `length` bytes; `None` for a range outside of the file.
-fn range(EntityBytes { first, last }: EntityBytes, length: u64) -> Option<Range<u64>> {
+fn range(EntityByteRange { first, last }: EntityByteRange, length: u64) -> Option<Range<u64>> {
     let length = i128::from(length);
     let offset = |number: i64| if number < 0 { length + i128::from(number) } else { i128::from(number) };
     let first = offset(first);
@@ -158,7 +160,7 @@ impl<A: BlockAccess> EntityBlocks<A> {
         Ok(Some((cid, block)))
     }
 
-    async fn fetch(&mut self, first: Multihash, wanted: &[Cid]) -> Result<(), AccessError> {
+    async fn fetch(&mut self, first: Multihash, wanted: &[Cid]) -> Result<(), BlockAccessError> {
         let others = wanted.iter().filter_map(Cid::multihash).filter(|name| **name != first);
         let names: Vec<Multihash> = std::iter::once(&first).chain(others).copied().collect();
         let found = self.access.get_blocks(&names).await?;

@@ -5,12 +5,12 @@ use std::fmt::Write;
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use blockraft_files::{AccessError, CatError, FetchError, ListError, OpenError};
+use blockraft_files::{BlockAccessError, CatError, FetchError, ListError, OpenRootError};
 use blockraft_node::ReadError;
 
 use crate::active_denylist::DenylistMatch;
 use crate::denylist::DenialReason;
-use crate::gateway::public_blocks::{DeniedBlock, UnsharedBlock};
+use crate::gateway::public_blocks::{DeniedBlock, PrivateBlockError};
 
 /// An HTTP status, and a human-readable message.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl GatewayError {
     /// The error response for a block that exists only in a failing bucket, if that is the error.
     ///
     /// The text leaves out the failure, which may name the bucket's address.
-    pub(crate) fn of_bucket(error: &AccessError) -> Option<Self> {
+    pub(crate) fn of_bucket(error: &BlockAccessError) -> Option<Self> {
         let Some(error @ ReadError::Bucket { multihash, .. }) = error.source.downcast_ref() else { return None };
         tracing::debug!(error = error as &dyn Error, "http_cold_read_failed");
         let text = format!("block {multihash} exists, but can't be read now; retry later");
@@ -58,7 +58,7 @@ impl GatewayError {
 
     /// The same error for all content that isn't public, whether stored or not.
     pub(crate) fn unshared() -> Self {
-        Self::of(StatusCode::UNAUTHORIZED, &UnsharedBlock)
+        Self::of(StatusCode::UNAUTHORIZED, &PrivateBlockError)
     }
 
     /// The error for content on a denylist. It names the list, because an exception works only there.
@@ -107,9 +107,9 @@ impl IntoResponse for GatewayError {
     }
 }
 
-impl From<AccessError> for GatewayError {
-    fn from(error: AccessError) -> Self {
-        if error.source.is::<UnsharedBlock>() {
+impl From<BlockAccessError> for GatewayError {
+    fn from(error: BlockAccessError) -> Self {
+        if error.source.is::<PrivateBlockError>() {
             return Self::unshared();
         }
         if let Some(DeniedBlock { denial, .. }) = error.source.downcast_ref() {
@@ -147,10 +147,10 @@ impl From<ListError> for GatewayError {
     }
 }
 
-impl From<OpenError> for GatewayError {
-    fn from(error: OpenError) -> Self {
+impl From<OpenRootError> for GatewayError {
+    fn from(error: OpenRootError) -> Self {
         match error {
-            OpenError::Fetch(error) => error.into(),
+            OpenRootError::Fetch(error) => error.into(),
             error => Self::of(StatusCode::NOT_IMPLEMENTED, &error),
         }
     }

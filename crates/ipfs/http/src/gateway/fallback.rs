@@ -11,8 +11,8 @@ use futures::TryStreamExt;
 use crate::gateway::content::{INDEX, is_unixfs};
 use crate::gateway::error::GatewayError;
 use crate::gateway::origin::redirect;
-use crate::gateway::path_traversal::{ProofMode, follow_in};
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::path_traversal::{PathProofMode, follow_in};
+use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::query::GatewayQuery;
 use crate::gateway::redirects::{REDIRECTS_BYTES_MAX, RedirectRules, RedirectTarget};
 use crate::gateway::request::GatewayRequest;
@@ -31,13 +31,13 @@ pub(crate) enum RedirectAction {
 pub(crate) struct SiteFiles<'a, A> {
     blocks: &'a A,
     /// The denylists and the directory cache of a gateway.
-    gateway: Option<&'a PublicBlocks>,
+    gateway: Option<&'a GatewayBlockAccess>,
     root: Cid,
 }
 
 /// Applies the first matching rule, if any. A rule that names another page changes `gateway_request`.
 pub(crate) async fn fallback(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &mut GatewayRequest,
 ) -> Result<Option<RedirectAction>, GatewayError> {
     let site = SiteFiles { blocks: access, gateway: Some(access), root: gateway_request.path.root.clone() };
@@ -110,7 +110,7 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
 
     /// The CID at a path, with its content if that is UnixFS. Fails if a denylist has the path.
     pub(crate) async fn open(&self, path: &ContentPath) -> Result<(Cid, Option<Content>), GatewayError> {
-        let traversal = follow_in(self.blocks, self.gateway, path, ProofMode::Dropped).await?;
+        let traversal = follow_in(self.blocks, self.gateway, path, PathProofMode::Dropped).await?;
         if let Some(gateway) = self.gateway {
             let denial = gateway.denial_of(&path.root, &path.names);
             if let Some(denial) =

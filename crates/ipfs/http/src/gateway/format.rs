@@ -25,7 +25,7 @@ pub(crate) enum ResponseFormat {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CarFormat {
     pub(crate) scope: DagScope,
-    pub(crate) repeats: CarRepeats,
+    pub(crate) repeats: CarDuplicatePolicy,
 }
 
 /// The blocks below the end of the path.
@@ -34,14 +34,14 @@ pub(crate) enum DagScope {
     /// The block at the end of the path alone.
     Block,
     /// The blocks needed to read a file, or to list a directory.
-    Entity(EntityBytes),
+    Entity(EntityByteRange),
     /// Everything.
     All,
 }
 
 /// A part of a file: offsets of the first and the last byte. Negative offsets count from the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct EntityBytes {
+pub(crate) struct EntityByteRange {
     pub(crate) first: i64,
     /// `None` for the end of the file.
     pub(crate) last: Option<i64>,
@@ -49,7 +49,7 @@ pub(crate) struct EntityBytes {
 
 /// Whether a block is sent again for each link to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CarRepeats {
+pub(crate) enum CarDuplicatePolicy {
     Sent,
     LeftOut,
 }
@@ -138,13 +138,13 @@ impl CarFormat {
             Some(other) => return Err(bad("car-order", other, "the order must be dfs or unk")),
         }
         let repeats = match parameter("car-dups") {
-            None | Some("n") => CarRepeats::LeftOut,
-            Some("y") => CarRepeats::Sent,
+            None | Some("n") => CarDuplicatePolicy::LeftOut,
+            Some("y") => CarDuplicatePolicy::Sent,
             Some(other) => return Err(bad("car-dups", other, "y or n")),
         };
         let scope = match query.get("dag-scope") {
             None | Some("all") => DagScope::All,
-            Some("entity") => DagScope::Entity(EntityBytes::ALL),
+            Some("entity") => DagScope::Entity(EntityByteRange::ALL),
             Some("block") => DagScope::Block,
             Some(other) => return Err(bad("dag-scope", other, "block, entity or all")),
         };
@@ -152,14 +152,14 @@ impl CarFormat {
             None => scope,
             Some(text) => {
                 let known = "FROM:TO with whole numbers, negative ones from the end, and * for the end";
-                DagScope::Entity(EntityBytes::parse(text).ok_or_else(|| bad("entity-bytes", text, known))?)
+                DagScope::Entity(EntityByteRange::parse(text).ok_or_else(|| bad("entity-bytes", text, known))?)
             }
         };
         Ok(Self { scope, repeats })
     }
 }
 
-impl EntityBytes {
+impl EntityByteRange {
     pub(crate) const ALL: Self = Self { first: 0, last: None };
 
     fn parse(text: &str) -> Option<Self> {

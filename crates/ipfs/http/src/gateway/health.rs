@@ -25,7 +25,7 @@ pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<HandlerS
 
 /// Marks the response for a domain without a DNSLink site.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NoSite;
+pub(crate) struct MissingDnsLinkMarker;
 
 async fn dispatch(
     State((served, checks)): State<(Arc<HandlerState>, Router)>,
@@ -45,7 +45,7 @@ async fn dispatch(
             let response = next.run(Request::from_parts(parts.clone(), body)).await;
             // A private gateway refuses a load balancer before it looks for a DNSLink record.
             let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
-            let is_unlinked = response.extensions().get::<NoSite>().is_some() || is_refused;
+            let is_unlinked = response.extensions().get::<MissingDnsLinkMarker>().is_some() || is_refused;
             if is_of_content.is_some() || !is_unlinked {
                 return response;
             }

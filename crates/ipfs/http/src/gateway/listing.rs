@@ -11,13 +11,13 @@ use crate::gateway::conditions::unmet;
 use crate::gateway::error::GatewayError;
 use crate::gateway::html::{CLOSING, directory, encode, escape, gateway, opening, page_headers, visible};
 use crate::gateway::path_traversal::PathTraversal;
-use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::public_blocks::GatewayBlockAccess;
+use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::{streamed, unsent};
 
 /// Lists the directory at the end of the path, however long it is.
 pub(crate) async fn listing(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
@@ -25,7 +25,7 @@ pub(crate) async fn listing(
     if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    if gateway_request.wants == BodyMode::HeadersOnly {
+    if gateway_request.wants == ResponseBodyPresence::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
     let mut entries = list(access.clone(), traversal.end.clone()).fuse();

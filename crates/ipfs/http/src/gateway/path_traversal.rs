@@ -5,35 +5,35 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec};
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::dag::value::{NoSuchStep, Value};
+use blockraft_files::dag::value::{NoSuchPathSegment, Value};
 use blockraft_files::dag::{codec, dag_jose};
 use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decode_offloaded};
 use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 
 use crate::gateway::error::GatewayError;
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::public_blocks::GatewayBlockAccess;
 
 /// The traversal from a root to the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) struct PathTraversal {
     /// The root, and for each name the block that it leads to or into. The last one is the end.
     pub(crate) roots: Vec<Cid>,
-    /// The blocks before the end, in order. Empty unless the proof is [`ProofMode::Kept`].
+    /// The blocks before the end, in order. Empty unless the proof is [`PathProofMode::Kept`].
     pub(crate) blocks: Vec<(Cid, Block)>,
     /// The block at the end of the path.
     pub(crate) end: Cid,
     pub(crate) rest: PathRemainder,
     /// The value at the end of a path that ends inside of a dag-cbor or dag-json block, in that codec.
     pub(crate) value: Option<Bytes>,
-    proof: ProofMode,
+    proof: PathProofMode,
     passed_blocks: usize,
     passed_bytes: usize,
 }
 
 /// Whether the blocks along the path are kept as a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProofMode {
+pub(crate) enum PathProofMode {
     /// The response contains them, so each is read.
     Kept,
     /// Cached directories aren't read again.
@@ -51,9 +51,9 @@ pub(crate) enum PathRemainder {
 
 /// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
 pub(crate) async fn follow(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     path: &ContentPath,
-    proof: ProofMode,
+    proof: PathProofMode,
 ) -> Result<PathTraversal, GatewayError> {
     follow_in(access, Some(access), path, proof).await
 }
@@ -61,9 +61,9 @@ pub(crate) async fn follow(
 /// As [`follow`], in any blocks. Only a gateway has a `cache` of directories.
 pub(crate) async fn follow_in(
     access: &impl BlockAccess,
-    cache: Option<&PublicBlocks>,
+    cache: Option<&GatewayBlockAccess>,
     path: &ContentPath,
-    proof: ProofMode,
+    proof: PathProofMode,
 ) -> Result<PathTraversal, GatewayError> {
     let mut traversal = PathTraversal::at(path.root.clone(), proof);
     let mut names = path.names.as_slice();
@@ -107,7 +107,7 @@ pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
 
 impl PathTraversal {
     /// The traversal of a path that consists of only the root.
-    pub(crate) fn at(root: Cid, proof: ProofMode) -> Self {
+    pub(crate) fn at(root: Cid, proof: PathProofMode) -> Self {
         let roots = vec![root.clone()];
         let blocks = Vec::new();
         Self {
@@ -125,7 +125,7 @@ impl PathTraversal {
     async fn look_up(
         &mut self,
         access: &impl BlockAccess,
-        cache: Option<&PublicBlocks>,
+        cache: Option<&GatewayBlockAccess>,
         name: &Bytes,
     ) -> Result<Cid, GatewayError> {
         let mut node = DirectoryNode::root(self.end.clone());
@@ -143,7 +143,7 @@ impl PathTraversal {
     async fn index(
         &mut self,
         access: &impl BlockAccess,
-        cache: Option<&PublicBlocks>,
+        cache: Option<&GatewayBlockAccess>,
         node: &DirectoryNode,
     ) -> Result<Arc<DirectoryIndex>, GatewayError> {
         let decode = |bytes: &Bytes| {
@@ -157,7 +157,7 @@ impl PathTraversal {
         if let CidTarget::Inline(bytes) = node.cid().target() {
             return decode(bytes).await;
         }
-        if self.proof == ProofMode::Dropped
+        if self.proof == PathProofMode::Dropped
             && let Some(cache) = cache
             && let Some(index) = cache.cached_index(node).await?
         {
@@ -194,13 +194,13 @@ impl PathTraversal {
         let bytes = bytes.clone();
         let names = names.to_vec();
         match decode_offloaded(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
-            InBlockTarget::Link(link, left) => {
+            PathTargetInBlock::Link(link, left) => {
                 if let Some(block) = block {
                     self.pass(cid, block)?;
                 }
                 Ok(Some((link, left)))
             }
-            InBlockTarget::Value(value) => {
+            PathTargetInBlock::Value(value) => {
                 self.value = value;
                 Ok(None)
             }
@@ -218,7 +218,7 @@ impl PathTraversal {
 
     fn pass(&mut self, cid: Cid, block: Block) -> Result<(), GatewayError> {
         self.count(block.bytes().len())?;
-        if self.proof == ProofMode::Kept {
+        if self.proof == PathProofMode::Kept {
             self.blocks.push((cid, block));
         }
         Ok(())
@@ -236,20 +236,20 @@ impl PathTraversal {
 }
 
 /// Where names lead within a block.
-enum InBlockTarget {
+enum PathTargetInBlock {
     /// A link, and the number of names left.
     Link(Cid, usize),
     /// See [`PathTraversal::value`].
     Value(Option<Bytes>),
 }
 
-fn resolve_inside(cid: &Cid, bytes: &[u8], names: &[Bytes]) -> Result<InBlockTarget, GatewayError> {
+fn resolve_inside(cid: &Cid, bytes: &[u8], names: &[Bytes]) -> Result<PathTargetInBlock, GatewayError> {
     let not_found = |text: String| GatewayError::new(StatusCode::NOT_FOUND, text);
     let value = codec::decode(cid.codec(), bytes).map_err(|error| GatewayError::of(StatusCode::NOT_FOUND, &error))?;
     let steps: Result<Vec<&str>, _> = names.iter().map(|name| str::from_utf8(name)).collect();
     let steps = steps.map_err(|_| not_found(format!("{cid} only has UTF-8 link names")))?;
     let resolved = value.resolve(&steps).map_err(|missing| {
-        let NoSuchStep { step, taken } = &missing;
+        let NoSuchPathSegment { step, taken } = &missing;
         let before = steps.get(..*taken).and_then(|before| value.resolve(before).ok());
         match before.map(|before| before.value) {
             Some(Value::Map(_) | Value::List(_)) | None => GatewayError::of(StatusCode::NOT_FOUND, &missing),
@@ -260,15 +260,15 @@ fn resolve_inside(cid: &Cid, bytes: &[u8], names: &[Bytes]) -> Result<InBlockTar
         }
     })?;
     match resolved.value {
-        Value::Link(link) => Ok(InBlockTarget::Link((**link).clone(), resolved.rest.len())),
+        Value::Link(link) => Ok(PathTargetInBlock::Link((**link).clone(), resolved.rest.len())),
         Value::ForeignLink(link) => Err(not_found(format!("the cluster can't store a block with the CID {link}"))),
         inside if matches!(cid.codec(), Codec::DAG_CBOR | Codec::DAG_JSON) => {
             match codec::encode(cid.codec(), inside) {
-                Ok(bytes) => Ok(InBlockTarget::Value(Some(bytes.into()))),
+                Ok(bytes) => Ok(PathTargetInBlock::Value(Some(bytes.into()))),
                 Err(error) => Err(GatewayError::of(StatusCode::NOT_IMPLEMENTED, &error)),
             }
         }
-        _ => Ok(InBlockTarget::Value(None)),
+        _ => Ok(PathTargetInBlock::Value(None)),
     }
 }
 

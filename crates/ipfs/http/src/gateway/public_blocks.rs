@@ -5,20 +5,20 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;
 
 use crate::active_denylist::DenylistMatch;
-use crate::empty_directory::{self, ReadAccess};
+use crate::empty_directory::{self, FilteredReadAccess};
 use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 /// Access to blocks for the gateway's responses.
 #[derive(Clone, Debug)]
-pub(crate) struct PublicBlocks {
-    blocks: ReadAccess,
+pub(crate) struct GatewayBlockAccess {
+    blocks: FilteredReadAccess,
     served: Arc<HandlerState>,
     visibility: BlockVisibility,
     /// The IPNS name or domain of the request, and the number of path segments in its value.
@@ -28,7 +28,7 @@ pub(crate) struct PublicBlocks {
 /// The error for a block whose existence must be hidden from the client.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("only sites and shared pins are public here; a token is needed, as `Authorization: Bearer …`")]
-pub(crate) struct UnsharedBlock;
+pub(crate) struct PrivateBlockError;
 
 /// A block on the denylist.
 #[derive(Clone, Debug, Error)]
@@ -38,15 +38,15 @@ pub(crate) struct DeniedBlock {
     pub(crate) denial: DenylistMatch,
 }
 
-impl PublicBlocks {
+impl GatewayBlockAccess {
     /// Fails for a hidden root, before any response can depend on the root.
     pub(crate) async fn below(
         root: &Cid,
         served: &Arc<HandlerState>,
         visibility: BlockVisibility,
-    ) -> Result<Self, AccessError> {
+    ) -> Result<Self, BlockAccessError> {
         require(visibility.includes_root(served, root).await)?;
-        let blocks = ReadAccess::unfiltered(served.node.clone(), Consistency::default());
+        let blocks = FilteredReadAccess::unfiltered(served.node.clone(), Consistency::default());
         Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })
     }
 
@@ -56,7 +56,7 @@ impl PublicBlocks {
     }
 
     /// The length of a block; `None` for an absent block. The bytes aren't read.
-    pub(crate) async fn length(&self, name: Multihash) -> Result<Option<u64>, AccessError> {
+    pub(crate) async fn length(&self, name: Multihash) -> Result<Option<u64>, BlockAccessError> {
         self.check(&[name]).await?;
         if let Some(own) = self.without_leader()
             && let Some(length) = length(&own, name).await?
@@ -67,12 +67,15 @@ impl PublicBlocks {
     }
 
     /// Whether a block that has a [length](Self::length) is lost. For a response that doesn't read the block.
-    pub(crate) async fn is_lost(&self, name: Multihash) -> Result<bool, AccessError> {
+    pub(crate) async fn is_lost(&self, name: Multihash) -> Result<bool, BlockAccessError> {
         Ok(self.blocks.node.has_lost_blocks() && self.has_blocks(&[name]).await?.contains(&false))
     }
 
     /// The cached index of a directory's block. Makes the same checks as a read of the block, except for the bytes.
-    pub(crate) async fn cached_index(&self, node: &DirectoryNode) -> Result<Option<Arc<DirectoryIndex>>, AccessError> {
+    pub(crate) async fn cached_index(
+        &self,
+        node: &DirectoryNode,
+    ) -> Result<Option<Arc<DirectoryIndex>>, BlockAccessError> {
         let Some((name, index)) = node.cid().multihash().zip(self.served.directories.get(node)) else {
             return Ok(None);
         };
@@ -87,9 +90,9 @@ impl PublicBlocks {
     /// Access to this node's local state, if the node knows no leader.
     ///
     /// A present block needs no other node, since its hash verifies the bytes. Absence is certain only with a leader.
-    fn without_leader(&self) -> Option<ReadAccess> {
+    fn without_leader(&self) -> Option<FilteredReadAccess> {
         let node = &self.blocks.node;
-        node.current_leader().is_none().then(|| ReadAccess::unfiltered(node.clone(), Consistency::Local))
+        node.current_leader().is_none().then(|| FilteredReadAccess::unfiltered(node.clone(), Consistency::Local))
     }
 
     /// Why the content at a path isn't served, if so.
@@ -105,30 +108,30 @@ impl PublicBlocks {
         if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }
 
-    async fn check(&self, names: &[Multihash]) -> Result<(), AccessError> {
+    async fn check(&self, names: &[Multihash]) -> Result<(), BlockAccessError> {
         // A shared block may link to hidden ones: under a direct pin, or when it is read with another codec.
         for name in names {
             require(self.visibility.includes(&self.served, *name).await)?;
         }
         let denied = self.served.denylist.current();
         let denied = names.iter().find_map(|name| Some(DeniedBlock { name: *name, denial: denied.of_block(name)? }));
-        denied.map_or(Ok(()), |denied| Err(AccessError::new("reading a block for a client", denied)))
+        denied.map_or(Ok(()), |denied| Err(BlockAccessError::new("reading a block for a client", denied)))
     }
 }
 
-fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
-    let is_visible = is_visible.map_err(|source| AccessError::new("looking for a shared pin", source))?;
-    if is_visible { Ok(()) } else { Err(AccessError::new("reading a block for a client", UnsharedBlock)) }
+fn require(is_visible: Result<bool, ReadError>) -> Result<(), BlockAccessError> {
+    let is_visible = is_visible.map_err(|source| BlockAccessError::new("looking for a shared pin", source))?;
+    if is_visible { Ok(()) } else { Err(BlockAccessError::new("reading a block for a client", PrivateBlockError)) }
 }
 
-async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
+async fn length(access: &FilteredReadAccess, name: Multihash) -> Result<Option<u64>, BlockAccessError> {
     let row = access.node.catalog_row(name, access.consistency).await;
-    let row = row.map_err(|source: ReadError| AccessError::new("looking for a block", source))?;
+    let row = row.map_err(|source: ReadError| BlockAccessError::new("looking for a block", source))?;
     Ok(row.map(|row| row.length.into()).or_else(|| empty_directory::length(&name)))
 }
 
 #[async_trait]
-impl BlockAccess for PublicBlocks {
+impl BlockAccess for GatewayBlockAccess {
     fn memory_budget(&self) -> MemoryBudget {
         self.blocks.memory_budget()
     }
@@ -137,11 +140,11 @@ impl BlockAccess for PublicBlocks {
         self.blocks.read_ahead(names)
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.blocks.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         self.check(names).await?;
         if let Some(own) = self.without_leader() {
             let found = own.get_blocks(names).await?;
@@ -152,7 +155,7 @@ impl BlockAccess for PublicBlocks {
         self.blocks.get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         self.check(names).await?;
         if let Some(own) = self.without_leader() {
             let found = own.has_blocks(names).await?;

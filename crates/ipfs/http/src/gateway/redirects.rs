@@ -24,7 +24,7 @@ pub(crate) fn redirects_problems(file: &[u8]) -> Vec<String> {
             // The gateway takes all of this for one comment.
             text.split('\r').any(|part| is_rule(part.trim())).then_some(LINE_ENDS)
         };
-        problems.extend(advice.map(|advice| BadRule { line, advice }.to_string()));
+        problems.extend(advice.map(|advice| InvalidRedirectRule { line, advice }.to_string()));
         if advice == Some(ENCODING) {
             break;
         }
@@ -47,7 +47,7 @@ pub(crate) struct RedirectTarget {
 /// A line that can't be used.
 #[derive(Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {advice}")]
-pub(crate) struct BadRule {
+pub(crate) struct InvalidRedirectRule {
     line: usize,
     advice: &'static str,
 }
@@ -69,9 +69,10 @@ enum PatternSegment<'a> {
 }
 
 impl<'a> RedirectRules<'a> {
-    pub(crate) fn parse(text: &'a str) -> Result<Self, BadRule> {
+    pub(crate) fn parse(text: &'a str) -> Result<Self, InvalidRedirectRule> {
         let rules = lines(text).filter(|(_, text)| is_rule(text));
-        let rules = rules.map(|(line, text)| RedirectRule::read(line, text).map_err(|advice| BadRule { line, advice }));
+        let rules = rules
+            .map(|(line, text)| RedirectRule::read(line, text).map_err(|advice| InvalidRedirectRule { line, advice }));
         rules.collect::<Result<_, _>>().map(Self)
     }
 
@@ -85,9 +86,11 @@ impl<'a> RedirectRules<'a> {
     }
 
     /// The destination by the first rule that matches the path.
-    pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<RedirectTarget>, BadRule> {
+    pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<RedirectTarget>, InvalidRedirectRule> {
         let found = self.0.iter().find_map(|rule| Some((rule, rule.values(names)?)));
-        found.map(|(rule, values)| rule.fill(&values).map_err(|advice| BadRule { line: rule.line, advice })).transpose()
+        found
+            .map(|(rule, values)| rule.fill(&values).map_err(|advice| InvalidRedirectRule { line: rule.line, advice }))
+            .transpose()
     }
 }
 

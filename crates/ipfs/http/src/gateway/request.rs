@@ -22,7 +22,7 @@ pub(crate) struct GatewayRequest {
     pub(crate) query: GatewayQuery,
     pub(crate) chosen: ChosenFormat,
     pub(crate) headers: HeaderMap,
-    pub(crate) wants: BodyMode,
+    pub(crate) wants: ResponseBodyPresence,
 }
 
 /// The part of a request that identifies the root.
@@ -38,7 +38,7 @@ pub(crate) enum PathRoot {
 
 /// Whether the response has a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BodyMode {
+pub(crate) enum ResponseBodyPresence {
     Bytes,
     HeadersOnly,
 }
@@ -92,7 +92,8 @@ impl GatewayRequest {
             query.remove("format");
         }
         let chosen = ChosenFormat::read(&query, &headers)?;
-        let wants = if method == Method::HEAD { BodyMode::HeadersOnly } else { BodyMode::Bytes };
+        let wants =
+            if method == Method::HEAD { ResponseBodyPresence::HeadersOnly } else { ResponseBodyPresence::Bytes };
         let gateway_request =
             Self { path, raw_path, start, raw_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
         if gateway_request.headers.contains_key("service-worker")

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use blockraft_blocks::Cid;
 use blockraft_catalog::Label;
-use blockraft_files::AccessError;
+use blockraft_files::BlockAccessError;
 use blockraft_input::shell::ShellCommand;
 use blockraft_node::{Consistency, Node};
 
@@ -19,7 +19,7 @@ use crate::gateway::error::GatewayError;
 pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, GatewayError> {
     let read = async |consistency| {
         let reference = node.reference(name.clone(), consistency).await;
-        let reference = reference.map_err(|source| AccessError::new("reading the site's reference", source))?;
+        let reference = reference.map_err(|source| BlockAccessError::new("reading the site's reference", source))?;
         Ok::<_, GatewayError>(reference.value.map(|reference| reference.target.0))
     };
     if node.current_leader().is_none()

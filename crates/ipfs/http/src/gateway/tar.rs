@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_files::AccessError;
+use blockraft_files::BlockAccessError;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use thiserror::Error;
@@ -19,15 +19,15 @@ use crate::gateway::content::is_unixfs;
 use crate::gateway::error::GatewayError;
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::path_traversal::PathTraversal;
-use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::request::{BodyMode, GatewayRequest};
+use crate::gateway::public_blocks::GatewayBlockAccess;
+use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::{streamed, unsent};
 use crate::opened_root::OpenedRoot;
-use crate::read_ahead::EntryAccess;
+use crate::read_ahead::PrefetchedEntryAccess;
 
 /// Sends an archive whose top entry has the CID as its name.
 pub(crate) async fn tar(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
@@ -37,7 +37,7 @@ pub(crate) async fn tar(
         let text = format!("{end} has the codec {}, and is not a file or directory; ask for raw or car", end.codec());
         return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
     }
-    let root = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
+    let root = OpenedRoot::read(PrefetchedEntryAccess::new(access.clone()), end.clone()).await?;
     // Weak, since entries without a stored time get the present one.
     let mut headers = ResponseHeaders::begin(gateway_request, traversal, &format!("W/\"{end}.x-tar\""));
     if let Some(status) = unmet(&gateway_request.headers, &headers) {
@@ -57,8 +57,8 @@ pub(crate) async fn tar(
         held.push(Ok(piece));
     }
     Ok(match gateway_request.wants {
-        BodyMode::Bytes => headers.finish(StatusCode::OK, streamed(stream::iter(held).chain(pieces))),
-        BodyMode::HeadersOnly => headers.finish(StatusCode::OK, unsent()),
+        ResponseBodyPresence::Bytes => headers.finish(StatusCode::OK, streamed(stream::iter(held).chain(pieces))),
+        ResponseBodyPresence::HeadersOnly => headers.finish(StatusCode::OK, unsent()),
     })
 }
 
@@ -73,9 +73,9 @@ enum ExcludedEntry {
 
 /// Checks paths and identity CIDs against the denylist, since the check on block reads doesn't see them.
 fn check(
-    access: PublicBlocks,
+    access: GatewayBlockAccess,
     gateway_request: &GatewayRequest,
-) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
+) -> impl FnMut(&[Bytes], &Cid) -> Result<(), BlockAccessError> + use<> {
     let path = gateway_request.path.clone();
     let mut entries = 0;
     move |names, cid| {
@@ -84,7 +84,7 @@ fn check(
         let names = [path.names.as_slice(), names].concat();
         let denied = access.denial_of(&path.root, &names).or_else(|| access.denial_of_inline(cid));
         let excluded = denied.map(ExcludedEntry::Denied).or((entries > ENTRIES_MAX).then_some(ExcludedEntry::TooMany));
-        excluded.map_or(Ok(()), |excluded| Err(AccessError::new("writing an archive", excluded)))
+        excluded.map_or(Ok(()), |excluded| Err(BlockAccessError::new("writing an archive", excluded)))
     }
 }
 

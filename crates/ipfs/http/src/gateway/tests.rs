@@ -16,7 +16,7 @@ use crate::gateway::conditions::{allows_range, unmet};
 use crate::gateway::headers::{ResponseHeaders, disposition};
 use crate::gateway::media_type::{by_bytes, by_name};
 use crate::gateway::origin::{RequestOrigin, redirect_from_uri};
-use crate::gateway::path_traversal::{PathTraversal, ProofMode};
+use crate::gateway::path_traversal::{PathProofMode, PathTraversal};
 use crate::gateway::range::announce;
 use crate::gateway::redirects::{RedirectRules, redirects_problems};
 use crate::gateway::request::GatewayRequest;
@@ -36,7 +36,7 @@ fn request(text: &[u8]) -> Option<Parts> {
 /// The response headers of a file with the ETag `"a"`, modified one second after 1970 began.
 fn response_headers() -> ResponseHeaders {
     let gateway_request = GatewayRequest::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
-    let traversal = PathTraversal::at(gateway_request.path.root.clone(), ProofMode::Dropped);
+    let traversal = PathTraversal::at(gateway_request.path.root.clone(), PathProofMode::Dropped);
     let mut response = ResponseHeaders::begin(&gateway_request, &traversal, "\"a\"");
     response.set_modified(Some(UnixFsTime { seconds: 1, nanoseconds: 0 }));
     response

@@ -15,7 +15,7 @@ use crate::gateway::error::GatewayError;
 use crate::gateway::headers::is_download;
 use crate::gateway::html::{CLOSING, add_slash, gateway, opening, page_headers, visible};
 use crate::gateway::path_traversal::PathTraversal;
-use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::request::GatewayRequest;
 
 /// Whether a browser asks to see a block of the codec.
@@ -28,7 +28,7 @@ pub(crate) fn wants_page(gateway_request: &GatewayRequest, codec: Codec) -> bool
 
 /// Shows the block at the end of the path.
 pub(crate) async fn value_page(
-    access: &PublicBlocks,
+    access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
     traversal: &PathTraversal,
 ) -> Result<Response, GatewayError> {
@@ -45,7 +45,7 @@ pub(crate) async fn value_page(
         return Ok(headers.unmet(status));
     }
     let mut page =
-        ValuePage { text: opening(gateway_request, "Value of"), gateway: gateway(gateway_request), depth: 0 };
+        IpldValueHtmlPage { text: opening(gateway_request, "Value of"), gateway: gateway(gateway_request), depth: 0 };
     page.text += &format!(
         "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
          <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"
@@ -61,14 +61,14 @@ pub(crate) async fn value_page(
     Ok(headers.finish(StatusCode::OK, Body::from(access.memory_budget().charge(text.len()).attach_parked(text.into()))))
 }
 
-struct ValuePage {
+struct IpldValueHtmlPage {
     text: String,
     gateway: Option<String>,
     /// The nesting depth of the open lists.
     depth: usize,
 }
 
-impl ValuePage {
+impl IpldValueHtmlPage {
     fn show(&mut self, value: &Value) {
         let text = match value {
             Value::List(items) if !items.is_empty() => return self.show_all(items.iter().enumerate()),

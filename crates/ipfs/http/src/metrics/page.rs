@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
-use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
-use blockraft_protocol::client::{Histogram, PutTimes};
+use blockraft_node::{
+    BucketStatus, CatalogAudit, CertificateExpiryTimes, NodeHealth, ScrubStatus, Status, StoreStatus,
+};
+use blockraft_protocol::client::{Histogram, PutStageLatencies};
 use blockraft_protocol::health::{HealthState, HealthVerdict};
 use blockraft_types::Role;
 
@@ -19,13 +21,13 @@ use crate::traffic::TrafficMetrics;
 #[derive(Debug)]
 pub(crate) struct NodeMeasurements {
     pub(crate) verdict: HealthVerdict,
-    pub(crate) put_times: PutTimes,
+    pub(crate) put_times: PutStageLatencies,
     pub(crate) scrub: ScrubStatus,
     pub(crate) audit: Option<CatalogAudit>,
     pub(crate) gets: u64,
     pub(crate) health: NodeHealth,
     pub(crate) has_spare_voter: Option<bool>,
-    pub(crate) certificate_ends: Option<CertificateEnds>,
+    pub(crate) certificate_ends: Option<CertificateExpiryTimes>,
     pub(crate) https_end: Option<i64>,
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
@@ -190,7 +192,7 @@ impl MetricsPage {
         }
     }
 
-    fn certificates(&mut self, ends: Option<CertificateEnds>, https_end: Option<i64>) {
+    fn certificates(&mut self, ends: Option<CertificateExpiryTimes>, https_end: Option<i64>) {
         const END: &str = "blockraft_certificate_end_timestamp_seconds";
         self.family(END, MetricKind::Gauge, "Expiry time of the node, CA and HTTPS certificates.");
         for (owner, end) in ends.iter().flat_map(|ends| [("node", ends.node), ("authority", ends.authority)]) {
@@ -230,7 +232,7 @@ impl MetricsPage {
         }
     }
 
-    fn put_times(&mut self, PutTimes { stages }: &PutTimes) {
+    fn put_times(&mut self, PutStageLatencies { stages }: &PutStageLatencies) {
         const NAME: &str = "blockraft_put_stage_seconds";
         let help = "Duration of each stage of a block write. The sum is an estimate within 20 percent.";
         self.family(NAME, MetricKind::Histogram, help);

@@ -1,6 +1,6 @@
 //! The cluster's bucket for the web page: figures, and problems with advice.
 
-use blockraft_node::{BucketMember, BucketPhase, BucketStatus};
+use blockraft_node::{BucketPhase, BucketStatus, MemberBucketStatus};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
@@ -33,7 +33,7 @@ pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> 
 /// What is wrong, and what to do.
 type BucketProblem = (String, &'static str);
 
-fn member_problem(member: &BucketMember, caller: &Caller) -> Option<BucketProblem> {
+fn member_problem(member: &MemberBucketStatus, caller: &Caller) -> Option<BucketProblem> {
     let node = member.node.0;
     let problem = member.trouble.as_ref()?;
     let cause =

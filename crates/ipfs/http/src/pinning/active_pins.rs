@@ -9,7 +9,7 @@ use blockraft_node::{Node, Owner, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
-use crate::connections::fair_slots::{ClientKey, FairSlots, SlotPermit};
+use crate::connections::fair_slots::{ClientShareKey, FairRequestSlots, SlotPermit};
 
 /// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
 ///
@@ -17,7 +17,7 @@ use crate::connections::fair_slots::{ClientKey, FairSlots, SlotPermit};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ActivePins {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
-    owners: FairSlots,
+    owners: FairRequestSlots,
     /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
 }
@@ -59,7 +59,8 @@ impl ActivePins {
 
     /// Pins without an owner have one share together.
     fn admit(&self, owner: Option<&Owner>) -> Option<SlotPermit> {
-        let client = owner.cloned().map_or(ClientKey::Address(Ipv4Addr::UNSPECIFIED.into()), ClientKey::Owner);
+        let client =
+            owner.cloned().map_or(ClientShareKey::Address(Ipv4Addr::UNSPECIFIED.into()), ClientShareKey::Owner);
         self.owners.admit(&client, PINS_MAX)
     }
 

@@ -7,9 +7,9 @@ use blockraft_input::date;
 
 /// Nanoseconds since 1970. The clock gives the milliseconds, and the pin's id the rest, so that pins are seldom equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CreatedAt(pub(super) u64);
+pub(crate) struct PinCreationTime(pub(super) u64);
 
-impl CreatedAt {
+impl PinCreationTime {
     pub(crate) fn of(id: PinId, milliseconds: Option<u64>) -> Self {
         Self(id.moment(milliseconds))
     }
@@ -47,22 +47,22 @@ mod tests {
     use blockraft_catalog::PinId;
     use blockraft_types::LogIndex;
 
-    use super::CreatedAt;
+    use super::PinCreationTime;
 
     #[test]
     fn moments_are_unique_and_survive_their_text() {
         let id = |entry, number| PinId { opened: LogIndex(entry), number };
         let moments = [
-            CreatedAt::of(id(7, 0), None),
-            CreatedAt::of(id(9, 1), None),
-            CreatedAt::of(id(3, 0), Some(1_600_000_000_000)),
-            CreatedAt::of(id(3, 1), Some(1_600_000_000_000)),
-            CreatedAt::of(id(4, 0), Some(1_600_000_000_000)),
+            PinCreationTime::of(id(7, 0), None),
+            PinCreationTime::of(id(9, 1), None),
+            PinCreationTime::of(id(3, 0), Some(1_600_000_000_000)),
+            PinCreationTime::of(id(3, 1), Some(1_600_000_000_000)),
+            PinCreationTime::of(id(4, 0), Some(1_600_000_000_000)),
         ];
         assert!(moments.is_sorted_by(|one, next| one < next));
-        assert!(moments.iter().all(|moment| CreatedAt::parse(&moment.text()) == Some(*moment)));
+        assert!(moments.iter().all(|moment| PinCreationTime::parse(&moment.text()) == Some(*moment)));
         assert_eq!(moments[3].text(), "2020-09-13T12:26:40.000003001Z");
-        assert_eq!(CreatedAt::parse("2020-09-13T13:26:40.000003001 01:00"), Some(moments[3]));
-        assert_eq!(CreatedAt::parse("yesterday"), None);
+        assert_eq!(PinCreationTime::parse("2020-09-13T13:26:40.000003001 01:00"), Some(moments[3]));
+        assert_eq!(PinCreationTime::parse("yesterday"), None);
     }
 }

@@ -9,9 +9,9 @@ use blockraft_node::{Consistency, Node, PinInfo, PinSet, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
-use crate::pinning::created_at::CreatedAt;
+use crate::pinning::created_at::PinCreationTime;
 use crate::pinning::error::PinningError;
-use crate::pinning::offer::FetchOffer;
+use crate::pinning::offer::FetchCapability;
 use crate::pinning::status::{MISSING_MAX, PinningStatus};
 
 /// A pin with its status.
@@ -46,11 +46,11 @@ impl PinEntry {
         Ok(Self { id, pin, status })
     }
 
-    pub(crate) fn created(&self) -> CreatedAt {
-        CreatedAt::of(self.id, self.pin.created)
+    pub(crate) fn created(&self) -> PinCreationTime {
+        PinCreationTime::of(self.id, self.pin.created)
     }
 
-    pub(crate) fn to_json(&self, offer: &FetchOffer) -> Value {
+    pub(crate) fn to_json(&self, offer: &FetchCapability) -> Value {
         let cid = self.pin.ordered_cid().map_or_else(|| self.pin.cid.to_string(), str::to_owned);
         let mut pin = json!({ "cid": cid, "meta": BTreeMap::from_iter(self.pin.meta()) });
         if !self.pin.ordered_name().is_empty() {
@@ -72,7 +72,7 @@ impl PinEntry {
     }
 
     /// Details for people, and for clients of this release.
-    fn info(&self, offer: &FetchOffer) -> Value {
+    fn info(&self, offer: &FetchCapability) -> Value {
         let (details, missing): (_, &[String]) = match &self.status {
             PinningStatus::Pinned if !self.pin.is_measured => {
                 let details = "all blocks are pinned, and the cluster is still counting them: ask again for the size";

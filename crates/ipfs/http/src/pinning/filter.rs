@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinQuery;
 use blockraft_node::PinInfo;
 
-use crate::pinning::created_at::CreatedAt;
+use crate::pinning::created_at::PinCreationTime;
 use crate::pinning::error::PinningError;
 use crate::pinning::pin_request::parse_cid;
 use crate::pinning::status::NAMES;
@@ -88,7 +88,7 @@ impl PinListFilter {
     }
 
     /// Whether a pin passes all filters but those of root and status.
-    pub(crate) fn takes(&self, pin: &PinInfo, created: CreatedAt) -> bool {
+    pub(crate) fn takes(&self, pin: &PinInfo, created: PinCreationTime) -> bool {
         self.query.takes_name(pin.ordered_name())
             && self.query.takes_moment(created.0)
             && self.meta.iter().all(|(key, value)| pin.meta().any(|note| note == (key.as_str(), value.as_str())))
@@ -113,8 +113,8 @@ fn matching(text: &str) -> Result<(bool, bool), PinningError> {
     }
 }
 
-fn moment(text: &str) -> Result<CreatedAt, PinningError> {
-    CreatedAt::parse(text)
+fn moment(text: &str) -> Result<PinCreationTime, PinningError> {
+    PinCreationTime::parse(text)
         .ok_or_else(|| PinningError::bad_request(format!("{text:?} is not a timestamp such as 2026-01-31T12:00:00Z")))
 }
 

@@ -18,11 +18,11 @@ use blockraft_catalog::PinListPosition;
 use blockraft_node::{Consistency, Node, PinInfo, PinSet};
 use serde_json::{Value, json};
 
-use crate::pinning::created_at::CreatedAt;
+use crate::pinning::created_at::PinCreationTime;
 use crate::pinning::entry::PinEntry;
 use crate::pinning::error::PinningError;
 use crate::pinning::filter::PinListFilter;
-use crate::pinning::offer::FetchOffer;
+use crate::pinning::offer::FetchCapability;
 
 /// A page of a listing.
 #[derive(Debug)]
@@ -104,13 +104,13 @@ impl NewestPins<'_> {
     }
 
     fn ends_before(&self, pin: &PinInfo) -> bool {
-        let millisecond = pin.id.map(|id| CreatedAt::of(id, pin.created).millisecond());
+        let millisecond = pin.id.map(|id| PinCreationTime::of(id, pin.created).millisecond());
         self.kept >= self.filter.limit && millisecond < self.entries.keys().next().copied()
     }
 
     async fn look_at(&mut self, pin: PinInfo) -> Result<(), PinningError> {
         let Some(id) = pin.pin_request_id() else { return Ok(()) };
-        let created = CreatedAt::of(id, pin.created);
+        let created = PinCreationTime::of(id, pin.created);
         let mut alike = self.entries.get(&created.millisecond()).into_iter().flatten();
         if !self.filter.takes(&pin, created) || alike.any(|entry| entry.id == id) {
             return Ok(());
@@ -134,7 +134,7 @@ impl NewestPins<'_> {
 }
 
 impl PinListPage {
-    pub(crate) fn to_json(&self, offer: &FetchOffer) -> Value {
+    pub(crate) fn to_json(&self, offer: &FetchCapability) -> Value {
         json!({ "count": self.count, "results": self.entries.iter().map(|entry| entry.to_json(offer)).collect::<Vec<_>>() })
     }
 }

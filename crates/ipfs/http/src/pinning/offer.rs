@@ -6,13 +6,13 @@ use crate::own_addresses::with_peer_id;
 
 /// This node's ability to fetch, which is the same for all pins in a response.
 #[derive(Debug)]
-pub(crate) struct FetchOffer {
+pub(crate) struct FetchCapability {
     pub(crate) fetches: bool,
     /// The addresses that a client with the blocks should dial. Kubo dials any, so only a node that fetches has some.
     pub(crate) delegates: Vec<String>,
 }
 
-impl FetchOffer {
+impl FetchCapability {
     pub(crate) fn of(node: &Node) -> Self {
         let swarm = node.swarm().filter(|_| node.fetches());
         let mut delegates = swarm.as_ref().map(|swarm| with_peer_id(&swarm.status())).unwrap_or_default();

@@ -7,7 +7,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use blockraft_catalog::PinQuery;
-use blockraft_node::{Consistency, PinExtent, PinRow, PinSearch, UnpinExtents, UnpinOptions};
+use blockraft_node::{Consistency, PinExtent, PinRow, PinSearch, UnpinExtentFilter, UnpinOptions};
 use serde_json::{Value, json};
 
 use crate::audit::AuditLogRecord;
@@ -77,7 +77,7 @@ pub(super) async fn remove(
     let absent = || PinningError::new(StatusCode::NOT_FOUND, "there is no such pin; reload the list");
     for extent in [PinExtent::Direct, PinExtent::Recursive] {
         if let Some(cid) = id.strip_prefix(word(extent)).and_then(|rest| rest.strip_prefix('-')) {
-            let options = UnpinOptions::new(UnpinExtents::Only(extent)).named("");
+            let options = UnpinOptions::new(UnpinExtentFilter::Only(extent)).named("");
             return pins
                 .remove(&parse_cid(cid)?, &options)
                 .await?

@@ -6,7 +6,7 @@ use blockraft_test_inputs::check_parser;
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::pinning::created_at::CreatedAt;
+use crate::pinning::created_at::PinCreationTime;
 use crate::pinning::entry::parse_id;
 use crate::pinning::filter::PinListFilter;
 use crate::pinning::pin_request::ParsedPinRequest;
@@ -40,8 +40,8 @@ fn mutated_filters_stay_within_their_limits_and_their_times_survive_printing() {
         assert!(
             (1..=1_000).contains(&filter.limit) && filter.roots.is_none_or(|roots| (1..=10).contains(&roots.len()))
         );
-        for time in filter.query.before.into_iter().chain(filter.query.after).map(CreatedAt) {
-            assert_eq!(CreatedAt::parse(&time.text()), Some(time));
+        for time in filter.query.before.into_iter().chain(filter.query.after).map(PinCreationTime) {
+            assert_eq!(PinCreationTime::parse(&time.text()), Some(time));
         }
         true
     });

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::uri::Authority;
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::Consistency;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -104,7 +104,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
 
 /// The peer id differs in a restored cluster, whose nodes have other gateways.
 fn label(peer_id: &str) -> Label {
-    Label::new(format!("{}{peer_id}", Reserved::Gateway.prefix()))
+    Label::new(format!("{}{peer_id}", ReservedReferenceKind::Gateway.prefix()))
         .expect("a peer id is much shorter than a label may be")
 }
 

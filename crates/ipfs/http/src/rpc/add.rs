@@ -9,24 +9,24 @@ use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::dag::directory::symlink_with;
 use blockraft_files::internal::MemoryBudget;
 use blockraft_files::{
-    AccessError, AddedEntry, BlockAccess, BlockSink, HashOnly, TreeBuilder, TreeError, TreeOptions, add_file_with,
-    write,
+    AddedEntry, BlockAccess, BlockAccessError, BlockSink, DiscardingBlockAccess, TreeBuilder, TreeError, TreeOptions,
+    add_file_with, write,
 };
 use blockraft_node::internal::UploadKind;
 use blockraft_node::swarm::{SHARED_PREFIX, SharingPolicy};
 use blockraft_node::{Node, PinExtent, PinOptions};
 use bytes::Bytes;
 
-use crate::rpc::add_limits::{PartCount, check_directories, clean_path};
-use crate::rpc::add_lines::{AddOutputLine, ProgressLines};
+use crate::rpc::add_limits::{UploadPartCount, check_directories, clean_path};
+use crate::rpc::add_lines::{AddOutputLine, AddProgressReporter};
 use crate::rpc::add_options::tree_options;
 use crate::rpc::block::whole;
 use crate::rpc::call::RpcCall;
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::files::destination::MfsDestination;
 use crate::rpc::output::RpcOutput;
-use crate::rpc::part_headers::{PartKind, PartStat};
+use crate::rpc::part_headers::{UploadPartKind, UploadPartMetadata};
 use crate::rpc::pins;
 use crate::rpc::upload::MultipartUpload;
 use crate::rpc::upload_factory::UploadFactory;
@@ -70,7 +70,7 @@ pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
 struct AddOperation {
     node: Node,
     options: TreeOptions,
-    text: CidText,
+    text: CidOutputFormat,
     keep: bool,
     silent: bool,
     only_hash: bool,
@@ -85,11 +85,11 @@ struct AddOperation {
 struct AddResult {
     entries: Vec<AddedEntry>,
     /// By the name of a root. As in Kubo, all lines below a root have the mode and the time of the root's part.
-    stats: HashMap<Bytes, PartStat>,
+    stats: HashMap<Bytes, UploadPartMetadata>,
 }
 
 impl AddResult {
-    fn stat_of(&self, path: &[u8]) -> PartStat {
+    fn stat_of(&self, path: &[u8]) -> UploadPartMetadata {
         let root = path.split(|byte| *byte == b'/').next().unwrap_or_default();
         self.stats.get(root).copied().unwrap_or_default()
     }
@@ -112,7 +112,7 @@ impl AddOperation {
         let pins = self.keep && !self.only_hash;
         let blocks = upload_factory.upload(if pins { UploadKind::Pinned } else { UploadKind::Unpinned });
         let stored = async {
-            let hash_only = BudgetedHashOnly(self.node.memory_budget().clone());
+            let hash_only = BudgetedDiscardingAccess(self.node.memory_budget().clone());
             let access: &dyn BlockAccess = if self.only_hash { &hash_only } else { &blocks };
             let (added, roots) = write(access, &|_| {}, produce).await?.0?;
             if pins {
@@ -143,10 +143,10 @@ impl AddOperation {
         let mut next = upload.next().await?;
         let Some(first) = &next else { return Ok((added, Vec::new())) };
         // As in Kubo, a directory without a name contains all parts that follow it.
-        let wrap = self.wrap || (first.kind == PartKind::Directory && clean_path(&first.path)?.is_empty());
+        let wrap = self.wrap || (first.kind == UploadPartKind::Directory && clean_path(&first.path)?.is_empty());
         let mut tree = TreeBuilder::new(sink, self.options.wrap(wrap));
         let recipe = self.options.unixfs_options();
-        let mut count = PartCount::default();
+        let mut count = UploadPartCount::default();
         // A stream without a name is called by its CID.
         let name_of = |cid: &Cid| clean_path(self.text.text(cid).as_bytes());
         while let Some(part) = next {
@@ -157,13 +157,13 @@ impl AddOperation {
                     "to-files: cannot add unnamed files; name the file with --stdin-name",
                 ));
             }
-            if !wrap && !path.contains(&b'/') && part.stat != PartStat::default() {
+            if !wrap && !path.contains(&b'/') && part.stat != UploadPartMetadata::default() {
                 added.stats.insert(path.clone(), part.stat);
             }
             let own = part.stat.metadata();
             let metadata = self.options.stored_metadata(own);
             match part.kind {
-                PartKind::Directory => {
+                UploadPartKind::Directory => {
                     if !part.into_bytes(BLANK_BYTES_MAX).await?.is_some_and(|content| content.trim_ascii().is_empty()) {
                         let shown = String::from_utf8_lossy(&path);
                         let advice = "send each file as a separate multipart part, with its full path";
@@ -175,7 +175,7 @@ impl AddOperation {
                         tree.insert_directory_with(path, own).await.map_err(refusal)?;
                     }
                 }
-                PartKind::Symlink => {
+                UploadPartKind::Symlink => {
                     let target = whole(&self.node, part).await?;
                     let path = if path.is_empty() {
                         name_of(&symlink_with(&recipe, target.clone(), metadata).cid)?
@@ -184,9 +184,9 @@ impl AddOperation {
                     };
                     tree.insert_link(path, target, own).await.map_err(refusal)?;
                 }
-                PartKind::File => {
+                UploadPartKind::File => {
                     let line = || AddOutputLine::new(&path, added.stat_of(&path));
-                    let progress = self.progress.then(|| ProgressLines::new(line(), Arc::clone(&output)));
+                    let progress = self.progress.then(|| AddProgressReporter::new(line(), Arc::clone(&output)));
                     let watcher = progress.clone();
                     let content = part.into_read(move |bytes| watcher.iter().for_each(|lines| lines.advance(bytes)));
                     let file = add_file_with(sink, content, recipe, metadata).await?;
@@ -205,25 +205,25 @@ impl AddOperation {
     }
 }
 
-/// [`HashOnly`] within the node's memory budget.
-struct BudgetedHashOnly(MemoryBudget);
+/// [`DiscardingBlockAccess`] within the node's memory budget.
+struct BudgetedDiscardingAccess(MemoryBudget);
 
 #[async_trait]
-impl BlockAccess for BudgetedHashOnly {
+impl BlockAccess for BudgetedDiscardingAccess {
     fn memory_budget(&self) -> MemoryBudget {
         self.0.clone()
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
-        HashOnly.put_blocks(blocks).await
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
+        DiscardingBlockAccess.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        HashOnly.get_blocks(names).await
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
+        DiscardingBlockAccess.get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
-        HashOnly.has_blocks(names).await
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
+        DiscardingBlockAccess.has_blocks(names).await
     }
 }
 

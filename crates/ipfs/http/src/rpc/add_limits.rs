@@ -7,12 +7,12 @@ use crate::rpc::error::RpcError;
 
 /// The parts of an upload so far.
 #[derive(Debug, Default)]
-pub(crate) struct PartCount {
+pub(crate) struct UploadPartCount {
     parts: usize,
     name_bytes: usize,
 }
 
-impl PartCount {
+impl UploadPartCount {
     pub(crate) fn admit(&mut self, path: &[u8]) -> Result<(), RpcError> {
         self.parts += 1;
         if self.parts > PARTS_MAX {

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::task::yield_now;
 
 use crate::rpc::output::RpcOutput;
-use crate::rpc::part_headers::PartStat;
+use crate::rpc::part_headers::UploadPartMetadata;
 
 /// A line about progress, or about a finished entry. As in Kubo, zeros are left out.
 #[derive(Clone, Debug, Serialize)]
@@ -29,7 +29,7 @@ pub(crate) struct AddOutputLine {
 }
 
 impl AddOutputLine {
-    pub(crate) fn new(path: &[u8], PartStat { mode, modified }: PartStat) -> Self {
+    pub(crate) fn new(path: &[u8], UploadPartMetadata { mode, modified }: UploadPartMetadata) -> Self {
         Self {
             name: String::from_utf8_lossy(path).into_owned(),
             hash: None,
@@ -48,13 +48,13 @@ impl AddOutputLine {
 
 /// Reports the incoming bytes of a file. A client that doesn't read during the upload misses some lines.
 #[derive(Clone)]
-pub(crate) struct ProgressLines {
+pub(crate) struct AddProgressReporter {
     /// The last line, and the bytes so far.
     state: Arc<Mutex<(AddOutputLine, u64)>>,
     output: Arc<RpcOutput>,
 }
 
-impl ProgressLines {
+impl AddProgressReporter {
     pub(crate) fn new(line: AddOutputLine, output: Arc<RpcOutput>) -> Self {
         Self { state: Arc::new(Mutex::new((line, 0))), output }
     }

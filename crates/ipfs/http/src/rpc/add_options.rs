@@ -10,7 +10,7 @@ use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptio
 
 use crate::add_defaults::AddDefaults;
 use crate::rpc::error::RpcError;
-use crate::rpc::go_mode::GoMode;
+use crate::rpc::go_mode::GoFileMode;
 use crate::rpc::query::RpcQuery;
 
 pub(crate) fn tree_options(
@@ -87,7 +87,7 @@ fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     };
     let mode =
         mode.map_err(|_| RpcError::bad_request(format!("option mode must be a number such as 0644, not {text:?}")))?;
-    Ok(GoMode(mode).posix())
+    Ok(GoFileMode(mode).posix())
 }
 
 /// Time 0 means no modification time.

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::empty_directory;
 use crate::rpc::call::{RpcCall, bytes_of, json};
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{block_at, readable_at};
 use crate::rpc::output::StreamFormat;
@@ -24,7 +24,7 @@ use crate::rpc::upload_factory::UploadFactory;
 use crate::token::TokenScope;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
-    let form = BlockForm::of(&call.query)?;
+    let form = BlockCidOptions::of(&call.query)?;
     let text = call.cid_text()?;
     let keep = call.query.flag("pin", false)?;
     let upload_factory = call.upload_factory(keep)?;
@@ -77,13 +77,13 @@ pub(crate) async fn store(upload_factory: &UploadFactory, block: Block, cid: &Ci
 
 /// The options that determine the CID of a block.
 #[derive(Clone, Copy)]
-struct BlockForm {
+struct BlockCidOptions {
     codec: Codec,
     hash: HashCode,
     is_v0: bool,
 }
 
-impl BlockForm {
+impl BlockCidOptions {
     fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         let hash: HashCode = match query.text("mhtype") {
             Some(name) if !name.is_empty() => name.parse().map_err(bad_option)?,
@@ -234,7 +234,7 @@ fn not_deleted(error: WriteError) -> RpcError {
     }
 }
 
-async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, RpcError> {
+async fn why_held(node: &Node, cid: &Cid, text: CidOutputFormat) -> Result<String, RpcError> {
     if let Some(extent) = node.pin_set().of(cid).await?.iter().filter(|pin| pin.is_complete).map(|pin| pin.extent).max()
     {
         return Ok(format!("pinned: {}", name_of(extent)));

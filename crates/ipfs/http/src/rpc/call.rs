@@ -18,16 +18,16 @@ use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
 use crate::connections::timeouts::UPLOAD_TIMEOUT;
-use crate::empty_directory::{self, ReadAccess};
+use crate::empty_directory::{self, FilteredReadAccess};
 use crate::expiry;
 use crate::handler_state::HandlerState;
-use crate::read_filter::ReadFilter;
+use crate::read_filter::ContentReadFilter;
 use crate::rpc::audit::outcome;
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::deadline::RequestDeadline;
 use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::rpc::output::{LateFailure, RpcOutput, StreamFormat, stream};
+use crate::rpc::output::{MidStreamErrorFormat, RpcOutput, StreamFormat, stream};
 use crate::rpc::query::RpcQuery;
 use crate::rpc::revocation::until_revoked;
 use crate::rpc::unsupported::NO_SWARM;
@@ -43,7 +43,7 @@ pub(crate) struct RpcCall {
     pub(crate) record: RequestRecord,
     pub(crate) deadline: RequestDeadline,
     pub(crate) account: Option<Arc<QuotaAccount>>,
-    late: LateFailure,
+    late: MidStreamErrorFormat,
     headers: HeaderMap,
     pub(crate) body: BodyChunks,
 }
@@ -102,9 +102,9 @@ impl RpcCall {
     }
 
     /// Access to the blocks that aren't on any denylist.
-    pub(crate) fn access(&self) -> ReadAccess {
-        let filter = ReadFilter::new(self.served.denylist.clone());
-        ReadAccess { node: self.served.node.clone(), consistency: Consistency::default(), filter }
+    pub(crate) fn access(&self) -> FilteredReadAccess {
+        let filter = ContentReadFilter::new(self.served.denylist.clone());
+        FilteredReadAccess { node: self.served.node.clone(), consistency: Consistency::default(), filter }
     }
 
     /// Stores blocks without a pin, which the caller's quota pays for.
@@ -133,8 +133,8 @@ impl RpcCall {
         expiry::of_options(at.as_deref(), within.as_deref(), self.node().cluster_time()).map_err(RpcError::bad_request)
     }
 
-    pub(crate) fn cid_text(&self) -> Result<CidText, RpcError> {
-        CidText::of(&self.query)
+    pub(crate) fn cid_text(&self) -> Result<CidOutputFormat, RpcError> {
+        CidOutputFormat::of(&self.query)
     }
 
     /// Responds with a stream.
@@ -181,12 +181,12 @@ impl RpcCall {
     }
 }
 
-fn late_failure(request: &Parts) -> LateFailure {
+fn late_failure(request: &Parts) -> MidStreamErrorFormat {
     let headers = &request.headers;
     let asks = headers.get_all(TE).iter().any(|value| value.as_bytes().eq_ignore_ascii_case(b"trailers"));
     // Firefox and some proxies ask for trailers on their own, and pass no trailer on.
     let reads = asks && request.version > Version::HTTP_10 && !is_browser(headers) && !is_forwarded(headers);
-    if reads { LateFailure::Trailer } else { LateFailure::Break }
+    if reads { MidStreamErrorFormat::Trailer } else { MidStreamErrorFormat::Break }
 }
 
 /// A response with one JSON value.

@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 
 use crate::rpc::block::size_of;
 use crate::rpc::call::RpcCall;
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::pins;
 use crate::rpc::upload::MultipartUpload;
-use crate::rpc::uploaded_names::UploadedNames;
+use crate::rpc::uploaded_names::UploadTrackingAccess;
 use crate::token::TokenScope;
 
 pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
@@ -53,7 +53,7 @@ pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
 
 struct CarImportOptions {
     block_bytes_max: usize,
-    text: CidText,
+    text: CidOutputFormat,
     pin_roots: bool,
     /// Whether the caller may pin roots whose blocks aren't in the upload.
     may_pin_any: bool,
@@ -74,7 +74,7 @@ impl CarImportOptions {
         let mut roots = Vec::new();
         let mut blocks = 0;
         let mut bytes = 0;
-        let uploaded = UploadedNames::new(access);
+        let uploaded = UploadTrackingAccess::new(access);
         let mut own = HashSet::new();
         while let Some(part) = upload.next().await? {
             let options = CarOptions { block_bytes_max: self.block_bytes_max, ..CarOptions::default() };

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use blockraft_blocks::Codec;
 use blockraft_files::internal::download;
-use blockraft_files::{Content, OpenError, open};
+use blockraft_files::{Content, OpenRootError, open};
 use futures::StreamExt;
 
 use crate::rpc::call::RpcCall;
@@ -22,7 +22,7 @@ pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
     for path in paths {
         let cid = readable_at(&access, &path).await?;
         let content = open(&access, &cid).await.map_err(|error| match error {
-            OpenError::Node(_) if cid.codec() != Codec::DAG_PB => RpcError::from(error).about("unknown node type"),
+            OpenRootError::Node(_) if cid.codec() != Codec::DAG_PB => RpcError::from(error).about("unknown node type"),
             error => error.into(),
         });
         let (bytes, target) = match content? {

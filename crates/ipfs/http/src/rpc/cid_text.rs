@@ -10,12 +10,12 @@ use crate::rpc::query::RpcQuery;
 
 /// The options `cid-base` and `upgrade-cidv0-in-output`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CidText {
+pub(crate) struct CidOutputFormat {
     base: Base,
     upgrades: bool,
 }
 
-impl CidText {
+impl CidOutputFormat {
     pub(crate) fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         let named = |name| base_named(name).ok_or_else(|| RpcError::bad_request(format!("unknown cid-base {name:?}")));
         let base = query.text("cid-base").filter(|name| !name.is_empty()).map(named).transpose()?;

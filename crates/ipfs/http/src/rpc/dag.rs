@@ -9,12 +9,12 @@ use blockraft_files::internal::{CidMap, MemoryReservation, decode_offloaded};
 use bytes::Bytes;
 use serde_json::json;
 
-use crate::empty_directory::ReadAccess;
+use crate::empty_directory::FilteredReadAccess;
 use crate::rpc::block::{bad_option, codec, size_of, store, whole};
 use crate::rpc::call::{RpcCall, bytes_of, json};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::link_walk::{LinkWalk, RepeatedLinkPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
@@ -68,7 +68,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 /// Reads a block, and reserves memory for it and for its text. Holds nothing while it waits for the memory.
-async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, MemoryReservation), RpcError> {
+async fn block_with_memory(access: &FilteredReadAccess, cid: &Cid) -> Result<(Bytes, MemoryReservation), RpcError> {
     access.filter.check_cid(cid)?;
     let budget = access.node.memory_budget();
     let block = bytes_of(&access.node, cid).await?;
@@ -104,8 +104,8 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
             let root = readable_at(&access, &path).await?;
             let mut blocks = 0_u64;
             let mut bytes = 0_u64;
-            let mut walk =
-                LinkWalk::new(access.node.clone(), RepeatPolicy::Skipped, u64::MAX).filtered(access.filter.clone());
+            let mut walk = LinkWalk::new(access.node.clone(), RepeatedLinkPolicy::Skipped, u64::MAX)
+                .filtered(access.filter.clone());
             walk.begin(&root)?;
             while let Some(found) = walk.next().await? {
                 let size = size_of(&access.node, &found.cid).await?;

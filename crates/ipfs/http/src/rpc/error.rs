@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
-use blockraft_files::{CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
+use blockraft_files::{CatError, ExportError, FetchError, ListError, OpenRootError, ResolvePathError};
 use blockraft_node::swarm::{SwarmError, SwarmErrorKind};
 use blockraft_node::{ErrorKind, PinError, error_kind};
 use serde_json::{Value, json};
@@ -151,7 +151,7 @@ fn absent_block(error: &dyn Any) -> Option<&Cid> {
     let fetch = match (error.downcast_ref(), error.downcast_ref(), error.downcast_ref(), error.downcast_ref()) {
         (Some(CatError::Fetch(fetch)), ..)
         | (_, Some(ListError::Fetch(fetch)), ..)
-        | (_, _, Some(OpenError::Fetch(fetch)), _)
+        | (_, _, Some(OpenRootError::Fetch(fetch)), _)
         | (.., Some(ResolvePathError::Fetch(fetch))) => Some(fetch),
         _ => error.downcast_ref(),
     };
@@ -166,14 +166,14 @@ mod tests {
     use std::time::Duration;
 
     use axum::response::IntoResponse;
-    use blockraft_files::{AccessError, ImportError};
-    use blockraft_node::{ChargeError, NotProposedReason, PinError, WriteError};
+    use blockraft_files::{BlockAccessError, ImportError};
+    use blockraft_node::{NotProposedReason, PinError, QuotaChargeError, WriteError};
 
     use super::RpcError;
 
     #[test]
     fn an_import_beyond_the_quota_gets_status_507() {
-        let error = ImportError::from(AccessError::new("putting", ChargeError::OverQuota));
+        let error = ImportError::from(BlockAccessError::new("putting", QuotaChargeError::OverQuota));
         assert_eq!(RpcError::from(error).into_response().status(), 507);
     }
 
@@ -190,7 +190,7 @@ mod tests {
             reason: NotProposedReason::DiskFull,
             leader: None,
         };
-        for failure in [RpcError::from(AccessError::new("putting", full.clone())), PinError::from(full).into()] {
+        for failure in [RpcError::from(BlockAccessError::new("putting", full.clone())), PinError::from(full).into()] {
             assert!(failure.message().contains("not written: a member's disk is full"), "{failure:?}");
             assert_eq!(failure.into_response().status(), 507);
         }

@@ -11,7 +11,7 @@ use blockraft_files::{ResolvePathError, resolve};
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 
-use crate::empty_directory::ReadAccess;
+use crate::empty_directory::FilteredReadAccess;
 use crate::gateway::path_traversal::no_link;
 use crate::rpc::call::bytes_of;
 use crate::rpc::error::RpcError;
@@ -25,7 +25,7 @@ pub(crate) struct PathTarget {
 }
 
 /// Follows `CID`, `/ipfs/CID/a/b`, `ipfs://CID/a/b` or `/ipns/NAME/a/b` to a block.
-pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, RpcError> {
+pub(crate) async fn block_at(access: &FilteredReadAccess, path: &str) -> Result<Cid, RpcError> {
     let target = follow(access, path).await?;
     if target.steps.is_empty() {
         return Ok(target.cid);
@@ -34,14 +34,14 @@ pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, Rpc
 }
 
 /// Like [`block_at`], for a command that reads the block. Fails if a denylist has it.
-pub(crate) async fn readable_at(access: &ReadAccess, path: &str) -> Result<Cid, RpcError> {
+pub(crate) async fn readable_at(access: &FilteredReadAccess, path: &str) -> Result<Cid, RpcError> {
     let cid = block_at(access, path).await?;
     access.filter.check_cid(&cid)?;
     Ok(cid)
 }
 
 /// Replaces `/ipns/NAME` in the path by the name's value. Without a swarm, every path stays as it is.
-pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String, RpcError> {
+pub(crate) async fn immutable(access: &FilteredReadAccess, path: &str) -> Result<String, RpcError> {
     access.filter.check_name(path, &[])?;
     match path.strip_prefix("/ipns/").and_then(|below| Some((access.node.swarm()?, below))) {
         Some((swarm, below)) => resolved(&*swarm, below, true).await,
@@ -59,7 +59,7 @@ pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool)
 /// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
 ///
 /// A denied path fails. A bare CID passes, so that denied content can be unpinned and deleted: its reader checks it.
-pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget, RpcError> {
+pub(crate) async fn follow(access: &FilteredReadAccess, path: &str) -> Result<PathTarget, RpcError> {
     let path = &*immutable(access, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
@@ -118,7 +118,7 @@ fn link_inside(
 }
 
 /// The entry of a directory, or the link of a dag-pb node without UnixFS.
-async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, RpcError> {
+async fn link_named(access: &FilteredReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, RpcError> {
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
         Err(ResolvePathError::Path(error)) => {

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::{AccessError, Content};
+use blockraft_files::{BlockAccessError, Content};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -17,15 +17,15 @@ use tokio::task::yield_now;
 
 use crate::archive::tar_header::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
-use crate::empty_directory::ReadAccess;
+use crate::empty_directory::FilteredReadAccess;
 use crate::opened_root::OpenedRoot;
-use crate::read_ahead::EntryAccess;
+use crate::read_ahead::PrefetchedEntryAccess;
 use crate::rpc::call::RpcCall;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{immutable, readable_at};
 use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::query::RpcQuery;
-use crate::rpc::repeat_limit::RepeatLimit;
+use crate::rpc::repeat_limit::RepeatedCidLimit;
 
 pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
@@ -37,7 +37,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let parsed: ContentPath = path.parse()?;
     let name = parsed.names.last().cloned().unwrap_or_else(|| parsed.root.to_string().into());
     let filter = access.filter.clone();
-    let root = OpenedRoot::read(EntryAccess::new(access), root).await?;
+    let root = OpenedRoot::read(PrefetchedEntryAccess::new(access), root).await?;
     let bytes = root.bytes;
     let mut pieces: ArchiveStream = if compression.is_some() && !is_archive {
         bare(root)?
@@ -46,14 +46,14 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
         let precision = if is_archive { TimePrecision::Seconds } else { TimePrecision::Nanoseconds };
         // Other clients get the same archive each time.
         let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
-        let mut limit = RepeatLimit::new(call.node().memory_budget());
+        let mut limit = RepeatedCidLimit::new(call.node().memory_budget());
         let check = move |names: &[Bytes], cid: &Cid| {
             filter
                 .check_path(&parsed.root, &[parsed.names.as_slice(), names].concat())
                 .and_then(|()| filter.check_name(&asked, names))
                 .and_then(|()| filter.check_cid(cid))
-                .map_err(|blocked| AccessError::new("writing an archive", blocked))?;
-            limit.count(cid).map_err(|error| AccessError::new("writing an archive", error))
+                .map_err(|blocked| BlockAccessError::new("writing an archive", blocked))?;
+            limit.count(cid).map_err(|error| BlockAccessError::new("writing an archive", error))
         };
         archive(root, name, TarHeaderBuilder::new(precision, unstored), check)
             .map_err(failure)?
@@ -90,7 +90,7 @@ fn compression(query: &RpcQuery) -> Result<Option<Compression>, RpcError> {
 }
 
 /// The bytes of a file, without an archive around them.
-fn bare(root: OpenedRoot<ReadAccess>) -> Result<ArchiveStream, RpcError> {
+fn bare(root: OpenedRoot<FilteredReadAccess>) -> Result<ArchiveStream, RpcError> {
     match root.content {
         Content::File { bytes } => Ok(root.access.download(root.cid, 0..bytes).map_err(RpcError::from).boxed()),
         Content::Symlink { target } => Ok(stream::iter([Ok(target)]).boxed()),

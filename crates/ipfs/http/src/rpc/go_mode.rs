@@ -2,9 +2,9 @@
 
 /// The lower nine bits are as in POSIX. The type, setuid, setgid and sticky bits have other positions. 0 means no mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct GoMode(pub(crate) u32);
+pub(crate) struct GoFileMode(pub(crate) u32);
 
-impl GoMode {
+impl GoFileMode {
     pub(crate) const FILE: Self = Self(0);
     pub(crate) const DIRECTORY: Self = Self(1 << 31);
     pub(crate) const SYMLINK: Self = Self(1 << 27);

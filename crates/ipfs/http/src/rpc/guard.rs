@@ -8,7 +8,7 @@ use axum::http::uri::Authority;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
-use crate::api_origin::ListedOrigin;
+use crate::api_origin::AllowedOriginMarker;
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::owner_access::allows_command;
 use crate::rpc::options::COMMANDS;
@@ -90,7 +90,7 @@ pub(crate) enum CrossOriginReason {
 
 /// The reason to refuse a sender; `None` if the sender is listed, or isn't a cross-origin web page.
 pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
-    if request.extensions.get::<ListedOrigin>().is_some() {
+    if request.extensions.get::<AllowedOriginMarker>().is_some() {
         return None;
     }
     let text = |name| request.headers.get(name).map(|value| value.to_str().unwrap_or_default());

@@ -13,14 +13,14 @@ use crate::rpc::error::RpcError;
 use crate::rpc::query::RpcQuery;
 
 pub(crate) async fn generate(call: RpcCall) -> Result<Response, RpcError> {
-    let text = NameText::of(&call.query)?;
+    let text = IpnsNameFormat::of(&call.query)?;
     let key = call.swarm()?.add_key(call.query.argument()?, None).await?;
     Ok(json(&json!({ "Name": key.name, "Id": text.text(&key)? })))
 }
 
 /// Leaves out the keys that only other members have.
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
-    let text = NameText::of(&call.query)?;
+    let text = IpnsNameFormat::of(&call.query)?;
     let mut told = Vec::new();
     let mut keys = if let Some(swarm) = call.node().swarm() { swarm.keys().await? } else { Vec::new() };
     keys.retain(|key| key.name.is_some());
@@ -32,7 +32,7 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
-    let text = NameText::of(&call.query)?;
+    let text = IpnsNameFormat::of(&call.query)?;
     let force = call.query.flag("force", false)?;
     let swarm = call.swarm()?;
     let names = call.query.some_arguments()?;
@@ -49,7 +49,7 @@ pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
 
 /// A key that can't be removed doesn't stop the others.
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
-    let text = NameText::of(&call.query)?;
+    let text = IpnsNameFormat::of(&call.query)?;
     let swarm = call.swarm()?;
     let names = call.query.some_arguments()?;
     let keys = swarm.keys().await?;
@@ -86,12 +86,12 @@ fn changeable<'a>(keys: &'a [SwarmKey], name: &str) -> Result<&'a SwarmKey, RpcE
 
 /// The option `ipns-base`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum NameText {
+pub(crate) enum IpnsNameFormat {
     PeerId,
     Cid(Base),
 }
 
-impl NameText {
+impl IpnsNameFormat {
     pub(crate) fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         match query.text("ipns-base") {
             None | Some("") => Ok(Self::Cid(Base::Base36Lower)),

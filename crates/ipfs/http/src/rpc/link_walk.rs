@@ -12,15 +12,15 @@ use blockraft_node::Node;
 use bytes::Bytes;
 use tokio::task::coop::consume_budget;
 
-use crate::read_filter::ReadFilter;
+use crate::read_filter::ContentReadFilter;
 use crate::rpc::call::bytes_of;
 use crate::rpc::error::RpcError;
-use crate::rpc::repeat_limit::RepeatLimit;
+use crate::rpc::repeat_limit::RepeatedCidLimit;
 
 /// A walk as a sequence of links. Its state moves to temporary files as it grows.
 pub(crate) struct LinkWalk {
     node: Node,
-    filter: ReadFilter,
+    filter: ContentReadFilter,
     /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
     pending: LinkStack,
     /// The block that has the next link.
@@ -34,7 +34,7 @@ enum VisitedBlocks {
     /// The least depth at which each block was met.
     Depths(CidMap),
     /// Each link to a block is followed again.
-    Counted(RepeatLimit),
+    Counted(RepeatedCidLimit),
 }
 
 /// A link, or a root.
@@ -49,21 +49,21 @@ pub(crate) struct FoundLink {
 
 /// How a repeated link to a block is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RepeatPolicy {
+pub(crate) enum RepeatedLinkPolicy {
     Skipped,
-    /// Up to the [`RepeatLimit`].
+    /// Up to the [`RepeatedCidLimit`].
     Followed,
 }
 
 impl LinkWalk {
-    pub(crate) fn new(node: Node, repeats: RepeatPolicy, depth_max: u64) -> Self {
+    pub(crate) fn new(node: Node, repeats: RepeatedLinkPolicy, depth_max: u64) -> Self {
         let seen = match repeats {
-            RepeatPolicy::Skipped => VisitedBlocks::Depths(CidMap::new(node.memory_budget())),
-            RepeatPolicy::Followed => VisitedBlocks::Counted(RepeatLimit::new(node.memory_budget())),
+            RepeatedLinkPolicy::Skipped => VisitedBlocks::Depths(CidMap::new(node.memory_budget())),
+            RepeatedLinkPolicy::Followed => VisitedBlocks::Counted(RepeatedCidLimit::new(node.memory_budget())),
         };
         Self {
             node,
-            filter: ReadFilter::default(),
+            filter: ContentReadFilter::default(),
             pending: LinkStack::default(),
             parent: None,
             seen,
@@ -73,7 +73,7 @@ impl LinkWalk {
     }
 
     /// Makes the walk fail where it would read the links of a denied block.
-    pub(crate) fn filtered(self, filter: ReadFilter) -> Self {
+    pub(crate) fn filtered(self, filter: ContentReadFilter) -> Self {
         Self { filter, ..self }
     }
 

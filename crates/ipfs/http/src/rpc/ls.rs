@@ -8,7 +8,7 @@ use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_files::internal::{MemoryReservation, decode_offloaded, decoding_cost};
-use blockraft_files::{Content, OpenError, list, open, open_with_metadata};
+use blockraft_files::{Content, OpenRootError, list, open, open_with_metadata};
 use blockraft_input::date;
 use bytes::Bytes;
 use futures::future::ready;
@@ -16,13 +16,13 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use crate::empty_directory::ReadAccess;
+use crate::empty_directory::FilteredReadAccess;
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{RpcCall, bytes_of};
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
-use crate::rpc::go_mode::GoMode;
+use crate::rpc::go_mode::GoFileMode;
 use crate::rpc::output::{RpcOutput, StreamFormat};
 
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
@@ -52,8 +52,8 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 struct DirectoryLister {
-    access: ReadAccess,
-    text: CidText,
+    access: FilteredReadAccess,
+    text: CidOutputFormat,
     /// Entries to leave out at the beginning of each directory. Kubo has no such option.
     offset: usize,
     /// The type, size, mode and time of an entry are in its own block.
@@ -121,10 +121,10 @@ impl DirectoryLister {
         let Metadata { mode, modified, .. } = metadata.unwrap_or_default();
         // The type numbers of UnixFS.
         let (kind, go_kind, size, target) = match content {
-            None => (0, GoMode::FILE, 0, Bytes::new()),
-            Some(Content::Directory) => (1, GoMode::DIRECTORY, 0, Bytes::new()),
-            Some(Content::File { bytes }) => (2, GoMode::FILE, bytes, Bytes::new()),
-            Some(Content::Symlink { target }) => (4, GoMode::SYMLINK, target.len() as u64, target),
+            None => (0, GoFileMode::FILE, 0, Bytes::new()),
+            Some(Content::Directory) => (1, GoFileMode::DIRECTORY, 0, Bytes::new()),
+            Some(Content::File { bytes }) => (2, GoFileMode::FILE, bytes, Bytes::new()),
+            Some(Content::Symlink { target }) => (4, GoFileMode::SYMLINK, target.len() as u64, target),
         };
         Ok(json!({
             "Name": String::from_utf8_lossy(&entry.name),
@@ -143,7 +143,7 @@ impl DirectoryLister {
             Codec::RAW => Ok(Some((Content::File { bytes: entry.total_size }, Metadata::NONE))),
             Codec::DAG_PB if self.reads_children => match open_with_metadata(&self.access, &entry.cid).await {
                 Ok(found) => Ok(Some(found)),
-                Err(OpenError::Fetch(error)) => Err(error.into()),
+                Err(OpenRootError::Fetch(error)) => Err(error.into()),
                 Err(_) => Ok(None),
             },
             _ => Ok(None),

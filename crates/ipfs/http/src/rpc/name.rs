@@ -16,7 +16,7 @@ use crate::rpc::call::{RpcCall, json};
 use crate::rpc::deadline::RequestDeadline;
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{block_at, resolved};
-use crate::rpc::key::{NameText, OWN_KEY};
+use crate::rpc::key::{IpnsNameFormat, OWN_KEY};
 use crate::rpc::output::StreamFormat;
 
 /// Sets the key's reference, and publishes the reference.
@@ -31,7 +31,7 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
             "an IPNS name can't point to another name, such as {path:?}; {advice}"
         )));
     }
-    let name_text = NameText::of(query)?;
+    let name_text = IpnsNameFormat::of(query)?;
     let cid_text = call.cid_text()?;
     let allows_offline = query.flag("allow-offline", false)?;
     let needs_block = query.flag("resolve", true)?;

@@ -10,7 +10,7 @@ use crate::own_addresses::with_peer_id;
 use crate::routing::gateways;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::error::RpcError;
-use crate::rpc::options::{COMMANDS, OptionSupport};
+use crate::rpc::options::{COMMANDS, OptionSupportLevel};
 
 pub(crate) fn version(call: &RpcCall) -> Response {
     let config = &call.served.config;
@@ -50,8 +50,9 @@ fn command_tree(name: &str, prefix: &str) -> Value {
         COMMANDS.keys().filter_map(|path| path.strip_prefix(prefix)?.split('/').next()).collect();
     let children = children.into_iter().map(|child| command_tree(child, &format!("{prefix}{child}/")));
     let rules = COMMANDS.get(prefix.trim_end_matches('/')).into_iter().flat_map(|signature| &signature.options);
-    let options =
-        rules.filter(|rule| matches!(rule.support, OptionSupport::Honoured | OptionSupport::Inert)).map(|rule| {
+    let options = rules
+        .filter(|rule| matches!(rule.support, OptionSupportLevel::Honoured | OptionSupportLevel::Inert))
+        .map(|rule| {
             let names = [&[rule.name], rule.aliases.as_slice()].concat();
             json!({ "Names": names })
         });

@@ -18,11 +18,11 @@ pub(crate) struct CommandSignature {
 pub(crate) struct OptionRule {
     pub(crate) name: &'static str,
     pub(crate) aliases: Vec<&'static str>,
-    pub(crate) support: OptionSupport,
+    pub(crate) support: OptionSupportLevel,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OptionSupport {
+pub(crate) enum OptionSupportLevel {
     Honoured,
     /// Refused, except for the harmless values, which are separated by `|`; `None` allows false and 0.
     Refused(Option<&'static str>),
@@ -40,20 +40,20 @@ impl CommandSignature {
         for (name, value) in sent.pairs() {
             let Some(OptionRule { name, support, .. }) = self.rule(name) else { continue };
             match support {
-                OptionSupport::Honoured => {
+                OptionSupportLevel::Honoured => {
                     if options.insert(*name, value).is_some_and(|before| before != value) {
                         return Err(RpcError::bad_request(format!("option {name} has several values; send one")));
                     }
                 }
-                OptionSupport::Refused(Some(harmless))
+                OptionSupportLevel::Refused(Some(harmless))
                     if harmless.split('|').any(|known| known.as_bytes() == value) => {}
-                OptionSupport::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
-                OptionSupport::Refused(_) => {
+                OptionSupportLevel::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
+                OptionSupportLevel::Refused(_) => {
                     return Err(RpcError::bad_request(format!(
                         "option {name} is not supported here with this value; leave it out"
                     )));
                 }
-                OptionSupport::Inert | OptionSupport::Ignored => {}
+                OptionSupportLevel::Inert | OptionSupportLevel::Ignored => {}
             }
         }
         Ok(options.into_iter().chain(sent.bytes("arg").map(|argument| ("arg", argument))).collect())
@@ -64,10 +64,10 @@ impl CommandSignature {
         // Reads need the network only to resolve a name.
         let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));
         let has_no_effect = |rule: &OptionRule| match rule.support {
-            OptionSupport::Ignored => true,
-            OptionSupport::Inert => has_name && matches!(rule.name, "offline" | "local"),
-            OptionSupport::Honoured => self.lacks_parent(rule.name, sent),
-            OptionSupport::Refused(_) => false,
+            OptionSupportLevel::Ignored => true,
+            OptionSupportLevel::Inert => has_name && matches!(rule.name, "offline" | "local"),
+            OptionSupportLevel::Honoured => self.lacks_parent(rule.name, sent),
+            OptionSupportLevel::Refused(_) => false,
         };
         let is_ignored = |name: &&str| *name != "arg" && self.rule(name).is_none_or(has_no_effect);
         ignored_header(sent.pairs().map(|(name, _)| name).filter(is_ignored))
@@ -121,10 +121,10 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>
             let mut halves = word.trim_start_matches('+').split('=');
             let mut names = halves.next()?.split(',');
             let support = match (kind, halves.next()) {
-                ("honoured", None) => OptionSupport::Honoured,
-                ("refused", harmless) => OptionSupport::Refused(harmless),
-                ("inert", None) => OptionSupport::Inert,
-                ("ignored", None) => OptionSupport::Ignored,
+                ("honoured", None) => OptionSupportLevel::Honoured,
+                ("refused", harmless) => OptionSupportLevel::Refused(harmless),
+                ("inert", None) => OptionSupportLevel::Inert,
+                ("ignored", None) => OptionSupportLevel::Ignored,
                 _ => return None,
             };
             signature.options.push(OptionRule { name: names.next()?, aliases: names.collect(), support });

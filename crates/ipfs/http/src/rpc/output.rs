@@ -21,7 +21,7 @@ use crate::rpc::error::RpcError;
 
 /// How a client is told of a failure after the first byte has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LateFailure {
+pub(crate) enum MidStreamErrorFormat {
     /// In the trailer `X-Stream-Error`, for clients that take trailers.
     Trailer,
     /// By breaking the connection, so that no client mistakes a partial response for a complete one. A response of JSON
@@ -88,7 +88,7 @@ fn line_of(line: &impl Serialize) -> Result<Vec<u8>, RpcError> {
 ///
 /// A failure before the first piece.
 pub(crate) async fn stream<F>(
-    late: LateFailure,
+    late: MidStreamErrorFormat,
     form: StreamFormat,
     command: impl FnOnce(RpcOutput) -> F,
 ) -> Result<Response, RpcError>
@@ -96,7 +96,7 @@ where
     F: Future<Output = Result<(), RpcError>> + Send + 'static,
 {
     // No trailer can follow an announced length.
-    let late = if matches!(form, StreamFormat::Files(_)) { LateFailure::Break } else { late };
+    let late = if matches!(form, StreamFormat::Files(_)) { MidStreamErrorFormat::Break } else { late };
     let (sender, pieces) = mpsc::channel(PIECES_MAX);
     let mut running =
         RunningCommand { command: Some(command(RpcOutput { pieces: sender }).boxed()), pieces, failure: None };
@@ -116,8 +116,8 @@ where
                 [Some(Ok(Frame::data(piece))), None]
             }
             Err(failure) => match late {
-                LateFailure::Trailer => [Some(Ok(Frame::trailers(trailer(failure.message())))), None],
-                LateFailure::Break => {
+                MidStreamErrorFormat::Trailer => [Some(Ok(Frame::trailers(trailer(failure.message())))), None],
+                MidStreamErrorFormat::Break => {
                     let line = line_of(&failure.to_json()).ok().filter(|_| form == StreamFormat::Lines && ends_line);
                     [
                         line.map(|line| Ok(Frame::data(line.into()))),
@@ -205,14 +205,14 @@ mod tests {
     use blockraft_files::internal::MemoryBudget;
     use http_body_util::BodyExt;
 
-    use super::{LateFailure, StreamFormat, stream};
+    use super::{MidStreamErrorFormat, StreamFormat, stream};
 
     #[tokio::test]
     async fn a_client_that_does_not_read_holds_few_blocks() {
         const BLOCK_BYTES: usize = 128 << 10;
         let budget = MemoryBudget::new(usize::MAX);
         let charged = budget.clone();
-        let response = stream(LateFailure::Break, StreamFormat::Bytes("text/plain"), |output| async move {
+        let response = stream(MidStreamErrorFormat::Break, StreamFormat::Bytes("text/plain"), |output| async move {
             for _ in 0..20 {
                 output.bytes(charged.charge(BLOCK_BYTES).attach(vec![7_u8; BLOCK_BYTES].into())).await;
             }

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use percent_encoding::percent_decode;
 
 use crate::rpc::error::RpcError;
-use crate::rpc::go_mode::GoMode;
+use crate::rpc::go_mode::GoFileMode;
 
 /// The kind of entry that a part represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PartKind {
+pub(crate) enum UploadPartKind {
     File,
     Directory,
     /// The content is the target.
@@ -21,12 +21,12 @@ pub(crate) enum PartKind {
 
 /// The mode and the time of a part on the client's disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PartStat {
-    pub(crate) mode: GoMode,
+pub(crate) struct UploadPartMetadata {
+    pub(crate) mode: GoFileMode,
     pub(crate) modified: Option<UnixFsTime>,
 }
 
-impl PartStat {
+impl UploadPartMetadata {
     /// Reads a form name such as `file?mode=0644&mtime=5&mtime-nsecs=7`.
     ///
     /// As in Kubo, an unreadable value counts as absent, and a query without `mtime` means the start of 1970.
@@ -41,7 +41,7 @@ impl PartStat {
         let nanoseconds = value("mtime-nsecs").and_then(|text| text.parse().ok()).filter(|part| *part < 1_000_000_000);
         let seconds = value("mtime").map_or(Some(0), |text| text.parse().ok());
         let modified = seconds.map(|seconds| UnixFsTime { seconds, nanoseconds: nanoseconds.unwrap_or(0) });
-        Self { mode: GoMode(mode), modified }
+        Self { mode: GoFileMode(mode), modified }
     }
 
     pub(crate) fn metadata(self) -> Metadata {
@@ -49,12 +49,12 @@ impl PartStat {
     }
 }
 
-pub(crate) fn kind_of(headers: &HeaderMap) -> PartKind {
+pub(crate) fn kind_of(headers: &HeaderMap) -> UploadPartKind {
     let value = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
     match cut(value, b';').0.trim_ascii().to_ascii_lowercase().as_slice() {
-        b"application/x-directory" | b"multipart/form-data" => PartKind::Directory,
-        b"application/symlink" => PartKind::Symlink,
-        _ => PartKind::File,
+        b"application/x-directory" | b"multipart/form-data" => UploadPartKind::Directory,
+        b"application/symlink" => UploadPartKind::Symlink,
+        _ => UploadPartKind::File,
     }
 }
 
@@ -69,11 +69,11 @@ pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), RpcError> {
 }
 
 /// The path as bytes; empty for a stream without a name. The multipart parser would drop a name that isn't UTF-8.
-pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat), RpcError> {
+pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, UploadPartMetadata), RpcError> {
     let mut rest = headers.get(CONTENT_DISPOSITION).map(HeaderValue::as_bytes).unwrap_or_default();
     let mut plain = None;
     let mut extended = None;
-    let mut stat = PartStat::default();
+    let mut stat = UploadPartMetadata::default();
     while !rest.is_empty() {
         let (before, behind) = cut(rest, b'=');
         let key = before.rsplit(|byte| *byte == b';').next().unwrap_or_default();
@@ -82,7 +82,7 @@ pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat),
         let value;
         (value, rest) = parameter_value(behind.trim_ascii_start()).ok_or_else(unclosed)?;
         match key.trim_ascii().to_ascii_lowercase().as_slice() {
-            b"name" => stat = PartStat::of(&value),
+            b"name" => stat = UploadPartMetadata::of(&value),
             b"filename" => plain = plain.or(Some(value)),
             // RFC 8187: charset'language'name.
             b"filename*" => {

@@ -11,17 +11,19 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{DagNodeId, Label, PIN_REQUEST_NOTE, PinRoot};
 use blockraft_files::internal::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
-use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtents, UnpinOptions};
+use blockraft_node::{
+    Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtentFilter, UnpinOptions,
+};
 use serde_json::{Value, json};
 use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::cid_text::{CidText, cid_of};
+use crate::rpc::cid_text::{CidOutputFormat, cid_of};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::block_at;
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy, key_of};
+use crate::rpc::link_walk::{LinkWalk, RepeatedLinkPolicy, key_of};
 use crate::rpc::output::{RpcOutput, StreamFormat};
 use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
@@ -96,7 +98,7 @@ async fn add_or_rename(
     let expires = expires.and_then(|asked| renamed.iter().try_fold(asked, |last, pin| Some(last.max(pin.expires?))));
     adder.clone().expiring(expires).add(cid, options).await?;
     for PinInfo { name, extent, .. } in renamed {
-        let mut old = UnpinOptions::new(UnpinExtents::Only(extent)).named(name).exact_cid();
+        let mut old = UnpinOptions::new(UnpinExtentFilter::Only(extent)).named(name).exact_cid();
         if extent == PinExtent::Recursive {
             // A concurrent rename may have removed the new pin.
             old = old.if_pinned(cid.clone());
@@ -138,8 +140,11 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let access = call.access();
     let set = call.pins()?;
-    let extents =
-        if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
+    let extents = if call.query.flag("recursive", true)? {
+        UnpinExtentFilter::Both
+    } else {
+        UnpinExtentFilter::DirectUnlessRecursive
+    };
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
         roots.push(block_at(&access, &path).await?);
@@ -165,7 +170,7 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
 }
 
 /// Fails if the catalog would now refuse to unpin `cid`.
-async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), RpcError> {
+async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtentFilter) -> Result<(), RpcError> {
     let pins = own_pins(set, cid).await?;
     let mut widest = None;
     for pin in &pins {
@@ -180,7 +185,9 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
     match widest {
         None if pins.is_empty() => Err(not_pinned()),
         None => Err(PinError::Kept.into()),
-        Some(PinExtent::Recursive) if extents == UnpinExtents::DirectUnlessRecursive => Err(pinned_recursively(cid)),
+        Some(PinExtent::Recursive) if extents == UnpinExtentFilter::DirectUnlessRecursive => {
+            Err(pinned_recursively(cid))
+        }
         Some(_) => Ok(()),
     }
 }
@@ -218,7 +225,7 @@ pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
     if unpins && old != new {
         // A pin that somebody has set meanwhile under another name wasn't moved, and stays.
         for PinInfo { name, expires, .. } in before {
-            let moved = UnpinOptions::new(UnpinExtents::Only(PinExtent::Recursive)).named(name).exact_cid();
+            let moved = UnpinOptions::new(UnpinExtentFilter::Only(PinExtent::Recursive)).named(name).exact_cid();
             match set.clone().expiring(expires).remove(&old, &moved.if_pinned(new.clone())).await {
                 // The old pin is the new pin.
                 Err(PinError::NoSuccessor) if dag_node_of(&old) == dag_node_of(&new) => {}
@@ -322,7 +329,7 @@ enum PinNameOptions {
 struct PinLister {
     node: Node,
     set: PinSet,
-    text: CidText,
+    text: CidOutputFormat,
     wanted: PinTypeFilter,
     names: PinNameOptions,
 }
@@ -389,7 +396,7 @@ impl PinLister {
                 }
             }
         }
-        let mut walk = LinkWalk::new(self.node.clone(), RepeatPolicy::Skipped, u64::MAX);
+        let mut walk = LinkWalk::new(self.node.clone(), RepeatedLinkPolicy::Skipped, u64::MAX);
         // Moving the roots from one stack to another puts the first root on top.
         while let Some((root, ..)) = roots.pop()? {
             walk.begin(&root)?;

@@ -7,7 +7,7 @@ use blockraft_catalog::{DagNodeId, MFS_PIN};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 
 use crate::rpc::error::RpcError;
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::link_walk::{LinkWalk, RepeatedLinkPolicy};
 use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 
 /// The options for a pin by Kubo's rules.
@@ -65,7 +65,7 @@ pub(crate) async fn root_above(
         }
     }
     let mut pins = PinsByCid::new(pins);
-    let mut walk = LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX);
+    let mut walk = LinkWalk::new(node.clone(), RepeatedLinkPolicy::Skipped, u64::MAX);
     while let Some(page) = pins.next_page().await? {
         for root in whole_dags(page) {
             if !passes(&root, PinExtent::Recursive) {

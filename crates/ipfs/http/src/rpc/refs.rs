@@ -9,13 +9,14 @@ use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
-use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::link_walk::{LinkWalk, RepeatedLinkPolicy};
 use crate::rpc::output::StreamFormat;
 
 pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let access = call.access();
-    let unique = if call.query.flag("unique", false)? { RepeatPolicy::Skipped } else { RepeatPolicy::Followed };
+    let unique =
+        if call.query.flag("unique", false)? { RepeatedLinkPolicy::Skipped } else { RepeatedLinkPolicy::Followed };
     let depth_max = match (call.query.flag("recursive", false)?, call.query.text("max-depth")) {
         (false, _) => 1,
         (true, None | Some("" | "-1")) => u64::MAX,

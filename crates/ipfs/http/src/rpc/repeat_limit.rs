@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_files::internal::{CidMap, MemoryBudget};
 
 /// Allows any number of different CIDs, and repeats in proportion to them.
-pub(crate) struct RepeatLimit {
+pub(crate) struct RepeatedCidLimit {
     /// The number of initial steps that aren't recorded, so that most walks record nothing. Twice as many steps are
     /// always allowed.
     free_steps: u64,
@@ -15,7 +15,7 @@ pub(crate) struct RepeatLimit {
     seen: CidMap,
 }
 
-impl RepeatLimit {
+impl RepeatedCidLimit {
     pub(crate) fn new(budget: &MemoryBudget) -> Self {
         Self { free_steps: FREE_STEPS, steps: 0, different: 0, seen: CidMap::new(budget) }
     }
@@ -42,12 +42,12 @@ mod tests {
     use blockraft_blocks::{Block, Codec, HashCode};
     use blockraft_files::internal::MemoryBudget;
 
-    use super::RepeatLimit;
+    use super::RepeatedCidLimit;
 
     #[test]
     fn repeats_end_a_walk_and_different_blocks_do_not() {
         let is_allowed = |different: u32| {
-            let mut limit = RepeatLimit { free_steps: 100, ..RepeatLimit::new(&MemoryBudget::default()) };
+            let mut limit = RepeatedCidLimit { free_steps: 100, ..RepeatedCidLimit::new(&MemoryBudget::default()) };
             let cid = |step: u32| Block::hash(HashCode::Sha2_256, (step % different).to_string()).cid(Codec::RAW);
             (0..1_000).all(|step| limit.count(&cid(step)).is_ok())
         };

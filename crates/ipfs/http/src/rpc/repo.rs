@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use blockraft_blocks::{Cid, Codec};
-use blockraft_node::{CollectError, Consistency, PinError, ReadError};
+use blockraft_node::{Consistency, GcPageError, PinError, ReadError};
 use serde_json::json;
 
 use crate::rpc::call::{RpcCall, json};
@@ -46,7 +46,7 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
             };
             let (sweep, removed) = match swept {
                 // The advice names the pin, which may belong to another owner.
-                Err(error @ CollectError::Pinning) if owner.is_none() => {
+                Err(error @ GcPageError::Pinning) if owner.is_none() => {
                     let advice = node.gc_pause().await.unwrap_or_else(|| "ask again".to_owned());
                     return Err(RpcError::new(format!("{error}; {advice}")));
                 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use blockraft_node::{ChargeError, Consistency, Node};
+use blockraft_node::{Consistency, Node, QuotaChargeError};
 use futures::{StreamExt, stream};
 use tokio::time::sleep;
 
@@ -17,7 +17,7 @@ pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
     let pieces = body.into_data_stream().take_until(Box::pin(removal(node.clone(), name.clone(), token.clone())));
     let checked = stream::unfold(pieces, |mut pieces| async move {
         let piece = pieces.next().await;
-        let piece = piece.or_else(|| pieces.take_result().map(|()| Err(axum::Error::new(ChargeError::Ended))))?;
+        let piece = piece.or_else(|| pieces.take_result().map(|()| Err(axum::Error::new(QuotaChargeError::Ended))))?;
         Some((piece, pieces))
     });
     Body::from_stream(checked.fuse())

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
 use crate::rpc::error::RpcError;
-use crate::rpc::part_headers::{PartKind, PartStat, check_encoding, kind_of, path_and_stat_of};
+use crate::rpc::part_headers::{UploadPartKind, UploadPartMetadata, check_encoding, kind_of, path_and_stat_of};
 use crate::rpc::upload_rate::paced;
 
 /// The parts of a request's body.
@@ -37,8 +37,8 @@ pub(crate) struct UploadPart {
     pieces: BodyChunks,
     /// The path of the file; empty for a stream without a name.
     pub(crate) path: Bytes,
-    pub(crate) kind: PartKind,
-    pub(crate) stat: PartStat,
+    pub(crate) kind: UploadPartKind,
+    pub(crate) stat: UploadPartMetadata,
 }
 
 /// The pieces of a request's body, one at a time.

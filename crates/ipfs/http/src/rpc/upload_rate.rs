@@ -15,7 +15,7 @@ use crate::connections::timeouts::UPLOAD_RATE_MIN;
 /// The client sends too little.
 #[derive(Debug, Error)]
 #[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {wait_max:?}")]
-struct TooSlow {
+struct UploadTooSlowError {
     wait_max: Duration,
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn paced(
         let (mut body, time_left) = state?;
         let asked = Instant::now();
         let Ok(next) = timeout(time_left, StreamExt::next(&mut body)).await else {
-            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow { wait_max })), None));
+            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, UploadTooSlowError { wait_max })), None));
         };
         let piece: io::Result<Bytes> = next?;
         let bytes = piece.as_ref().map_or(0, Bytes::len);
@@ -44,7 +44,7 @@ pub(crate) fn paced(
 
 /// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.
 pub(crate) fn is_too_slow(error: &(dyn Error + 'static)) -> bool {
-    error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<TooSlow>())
+    error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<UploadTooSlowError>())
         || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<StallError>)
 }
 

@@ -6,13 +6,13 @@ use std::mem::take;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_files::internal::MemoryBudget;
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::internal::Upload;
 use parking_lot::Mutex;
 
 /// Block access that remembers at least the last [`NAMES_MIN`] stored blocks. An import puts the first 16 roots of a
 /// CAR file last.
-pub(crate) struct UploadedNames<'a> {
+pub(crate) struct UploadTrackingAccess<'a> {
     access: &'a Upload,
     names: Mutex<RecentHashes>,
 }
@@ -23,7 +23,7 @@ struct RecentHashes {
     older: HashSet<Multihash>,
 }
 
-impl<'a> UploadedNames<'a> {
+impl<'a> UploadTrackingAccess<'a> {
     pub(crate) fn new(access: &'a Upload) -> Self {
         Self { access, names: Mutex::default() }
     }
@@ -45,21 +45,21 @@ impl<'a> UploadedNames<'a> {
 }
 
 #[async_trait]
-impl BlockAccess for UploadedNames<'_> {
+impl BlockAccess for UploadTrackingAccess<'_> {
     fn memory_budget(&self) -> MemoryBudget {
         self.access.memory_budget()
     }
 
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         self.remember(&blocks);
         self.access.put_blocks(blocks).await
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         self.access.get_blocks(names).await
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         self.access.has_blocks(names).await
     }
 }

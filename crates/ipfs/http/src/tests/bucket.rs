@@ -1,7 +1,7 @@
 //! What the metrics and the web page say about a bucket.
 
 use blockraft_blocks::Codec;
-use blockraft_node::{BucketMember, BucketOperation, BucketPhase, BucketStatus};
+use blockraft_node::{BucketOperation, BucketPhase, BucketStatus, MemberBucketStatus};
 use blockraft_objects::ObjectStore;
 use blockraft_types::NodeId;
 use futures::TryStreamExt;
@@ -137,7 +137,7 @@ fn each_problem_comes_with_its_advice() {
     let advice = |change: fn(&mut BucketStatus)| {
         let mut status = BucketStatus::default();
         (status.phase, status.local_bytes, status.local_bytes_max) = (BucketPhase::Attached, Some(75), Some(100));
-        status.members = vec![BucketMember::new(NodeId(1), true, None)];
+        status.members = vec![MemberBucketStatus::new(NodeId(1), true, None)];
         change(&mut status);
         let problems = describe(&status, &Caller::Local).unwrap()["problems"].take();
         problems.as_array().unwrap().iter().map(|problem| problem[1].as_str().unwrap()).collect::<String>()

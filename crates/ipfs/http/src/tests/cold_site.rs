@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{BlockStore, MemoryStore};
-use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, ColdPolicy, Node};
-use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
+use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, Node, TieringPolicy};
+use blockraft_objects::{FaultyObjectStore, MemoryObjectStore, ObjectError, ObjectStore};
 
 use crate::HttpConfig;
 use crate::caller::AddressScope;
@@ -16,12 +16,12 @@ use crate::tests::site::{Site, node_with};
 
 pub(crate) struct ColdSite {
     pub(crate) site: Site,
-    pub(crate) objects: FaultyObjects,
+    pub(crate) objects: FaultyObjectStore,
     pub(crate) blocks: Arc<MemoryStore>,
 }
 
 #[derive(Debug)]
-struct Opener(FaultyObjects);
+struct Opener(FaultyObjectStore);
 
 #[async_trait]
 impl BucketOpener for Opener {
@@ -38,7 +38,7 @@ impl ColdSite {
 
     pub(crate) async fn with(config: HttpConfig) -> Self {
         let blocks = Arc::new(MemoryStore::new());
-        let objects = FaultyObjects::new(Arc::new(MemoryObjects::new()));
+        let objects = FaultyObjectStore::new(Arc::new(MemoryObjectStore::new()));
         let node = node_with(1, Arc::clone(&blocks)).await;
         node.set_bucket_opener(Arc::new(Opener(objects.clone())));
         node.set_cold_policy(policy(None));
@@ -93,15 +93,15 @@ pub(crate) async fn metrics_with(site: &Site, text: &str) -> String {
     settle(text, WATCHDOG, async || scrape().await.filter(|page| page.contains(text))).await
 }
 
-pub(crate) fn policy(local_bytes: Option<u64>) -> ColdPolicy {
-    let mut policy = ColdPolicy::default();
+pub(crate) fn policy(local_bytes: Option<u64>) -> TieringPolicy {
+    let mut policy = TieringPolicy::default();
     (policy.local_bytes, policy.beat, policy.pack_delay) = (local_bytes, BEAT, BEAT);
     policy
 }
 
 pub(crate) const ADDRESS: &str = "s3://secret-bucket/prefix";
 
-/// The words of a failure of [`FaultyObjects`].
+/// The words of a failure of [`FaultyObjectStore`].
 pub(crate) const CAUSE: &str = "was cut off";
 
 /// Too little for any block.

@@ -1,7 +1,7 @@
 //! Every line of a denylist takes effect, or is refused.
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_files::dag::profile::Profile;
+use blockraft_files::dag::profile::UnixFsProfile;
 use blockraft_node::swarm::ResolvedIpnsName;
 use multibase::Base;
 
@@ -69,7 +69,7 @@ async fn identity_cids_are_denied_like_others() {
         let map = site.add_block(Codec::DAG_JSON, format!(r#"{{"a":{{"/":"{cid}"}}}}"#)).await;
         let mut page = site.add(b"no").await.into_entry("index.html");
         page.cid = cid.clone();
-        let dir = site.add_directory(Profile::default(), vec![page]).await.cid;
+        let dir = site.add_directory(UnixFsProfile::default(), vec![page]).await.cid;
         for path in [cid.to_string(), format!("{map}/a"), format!("{dir}/")] {
             assert_eq!(site.get(&format!("/ipfs/{path}"), &[]).await.status, 410, "{rule}: {path}");
         }

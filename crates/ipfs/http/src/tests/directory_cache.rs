@@ -5,16 +5,16 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::dag::profile::Profile;
+use blockraft_files::dag::profile::UnixFsProfile;
 use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget};
-use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
+use blockraft_node::{PinExtent, PinOptions, UnpinExtentFilter, UnpinOptions};
 
 use crate::HttpConfig;
 use crate::directory_cache::DirectoryCache;
 use crate::tests::site::{SHARDED, SMALL, Site, read_car};
 
 /// A directory with `index.html` and `files` numbered files. Each file contains its name.
-async fn directory(site: &Site, profile: Profile, files: usize) -> Cid {
+async fn directory(site: &Site, profile: UnixFsProfile, files: usize) -> Cid {
     let names = (0..files).map(|number| format!("{number}.txt")).chain(["index.html".to_owned()]);
     let blocks: Vec<Block> = names.map(|name| Block::hash(HashCode::Sha2_256, name)).collect();
     let entry = |block: &Block| Entry { name: block.bytes().clone(), cid: block.cid(Codec::RAW), total_size: 1 };
@@ -81,7 +81,7 @@ async fn a_cached_directory_stays_hidden_below_a_direct_pin() {
     let shared = |extent| PinOptions::new(extent).named("public/a");
     pins.add(&root, &shared(PinExtent::Recursive)).await.unwrap();
     assert_eq!(site.get(&path, &[]).await.status, 404);
-    pins.remove(&root, &UnpinOptions::new(UnpinExtents::Both).named("public/a")).await.unwrap();
+    pins.remove(&root, &UnpinOptions::new(UnpinExtentFilter::Both).named("public/a")).await.unwrap();
     pins.add(&root, &shared(PinExtent::Direct)).await.unwrap();
     assert_eq!(site.get(&path, &[]).await.status, 401);
 }

@@ -1,7 +1,7 @@
 //! Loopback before and after the cluster's first token, and the host names that work without a token.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node::{Consistency, Node, OwnerUpdate};
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
@@ -69,7 +69,7 @@ async fn the_first_token_closes_every_front_end_on_loopback() {
 async fn the_marker_keeps_a_new_server_closed_after_the_last_token_is_revoked() {
     let node = Site::new().await.access.node;
     let former = bearer(&token(&node, "former", TokenScope::Admin, None, None).await);
-    let name = Label::new(Reserved::TokensRequired.prefix()).unwrap();
+    let name = Label::new(ReservedReferenceKind::TokensRequired.prefix()).unwrap();
     node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) })
         .await
         .unwrap();
@@ -106,7 +106,7 @@ async fn a_member_that_missed_the_first_token_reveals_nothing_newer_and_changes_
     assert!(read.status >= 400 && write.status >= 400, "{read:?} {write:?}");
     catch_up(&third.access.node).await;
     assert_eq!(reads(&third, &[]).await, [401; 5]);
-    let root = Label::new(Reserved::MfsRoot.prefix()).unwrap();
+    let root = Label::new(ReservedReferenceKind::MfsRoot.prefix()).unwrap();
     assert!(first.reference(root, Consistency::Linearizable).await.unwrap().value.is_none());
 }
 

@@ -9,7 +9,7 @@ use blockraft_catalog::MemoryTable;
 use blockraft_files::dag::car::{CarDecoder, CarItem, CarOptions};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::dag::profile::Profile;
+use blockraft_files::dag::profile::UnixFsProfile;
 use blockraft_files::{AddedFile, BlockAccess, add};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts};
@@ -80,7 +80,7 @@ impl Site {
         add(&self.access, bytes, SMALL, &|_| {}).await.unwrap()
     }
 
-    pub(crate) async fn add_directory(&self, profile: Profile, entries: Vec<Entry>) -> Entry {
+    pub(crate) async fn add_directory(&self, profile: UnixFsProfile, entries: Vec<Entry>) -> Entry {
         let mut directory = DirectoryBuilder::new(profile);
         for entry in entries {
             directory.add(entry).unwrap();
@@ -94,7 +94,7 @@ impl Site {
     pub(crate) async fn add_text_files(&self, files: &[(&str, &str)]) -> Cid {
         let mut entries = Vec::new();
         for (path, text) in files {
-            let file = add(&self.access, text.as_bytes(), Profile::KUBO_CID_V1, &|_| {}).await.unwrap();
+            let file = add(&self.access, text.as_bytes(), UnixFsProfile::KUBO_CID_V1, &|_| {}).await.unwrap();
             let (name, entry) = match path.split_once('/') {
                 Some((dir, name)) => (dir, self.add_directory(SMALL, vec![file.into_entry(name.to_owned())]).await),
                 None => (*path, file.into_entry("")),
@@ -169,7 +169,8 @@ pub(crate) const COMPLETE_RESPONSES: ResponseTimeouts =
     ResponseTimeouts { position: WATCHDOG, pin: WATCHDOG, catalog: WATCHDOG };
 
 /// Deep DAGs from few bytes.
-pub(crate) const SMALL: Profile = Profile { chunk_bytes: 10, links_per_node: 3, ..Profile::KUBO_CID_V1 };
+pub(crate) const SMALL: UnixFsProfile =
+    UnixFsProfile { chunk_bytes: 10, links_per_node: 3, ..UnixFsProfile::KUBO_CID_V1 };
 
 /// Every directory is sharded.
-pub(crate) const SHARDED: Profile = Profile { directory_bytes_max: 0, ..SMALL };
+pub(crate) const SHARDED: UnixFsProfile = UnixFsProfile { directory_bytes_max: 0, ..SMALL };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::swarm::{ResolvedIpnsName, SwarmErrorKind};
-use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
+use blockraft_node::{PinExtent, PinOptions, UnpinExtentFilter, UnpinOptions};
 
 use crate::tests::client::{Ending, TestResponse, ask};
 use crate::tests::fake_swarm::FakeSwarm;
@@ -111,7 +111,7 @@ async fn without_a_mark_stored_content_is_refused_exactly_as_absent_content() {
     site.denylist.replace(format!("/ipfs/{root}").parse().unwrap());
     assert_eq!(site.visit(&root, "/a", &[]).await.status, 410);
 
-    let mark = UnpinOptions::new(UnpinExtents::Both).named("public/a");
+    let mark = UnpinOptions::new(UnpinExtentFilter::Both).named("public/a");
     site.access.node.pin_set().remove(&root, &mark).await.unwrap();
     assert_eq!(responses(&site, &swarm, &root, &[]).await, refused);
 }

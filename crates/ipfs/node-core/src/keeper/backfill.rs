@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::DagCommand;
 use tracing::debug;
 
-use crate::keeper::host::{KeeperCatalog, KeeperError, PinKeeperHost, read};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperHost, read};
 
 /// Returns when the index is complete.
 pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
@@ -22,7 +22,7 @@ pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
 }
 
 /// Returns the time until the next step, if one is needed.
-async fn step(host: &dyn PinKeeperHost) -> Result<Option<Duration>, KeeperError> {
+async fn step(host: &dyn PinKeeperHost) -> Result<Option<Duration>, PinKeeperError> {
     let begun = host.now();
     let Some(step) = read(host, KeeperCatalog::next_index_step).await? else { return Ok(None) };
     host.commit(DagCommand::Request(step)).await?;
@@ -41,7 +41,7 @@ mod tests {
     use futures::FutureExt;
 
     use super::backfill;
-    use crate::keeper::host::KeeperReplica;
+    use crate::keeper::host::PinKeeperReplica;
     use crate::keeper::quota_tests::Member;
 
     #[test]

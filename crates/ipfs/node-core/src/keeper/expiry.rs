@@ -10,17 +10,17 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{DagCommand, DagOutcome, LifetimeCommand, PinId, RowError};
+use blockraft_catalog::{DagCommand, DagOutcome, LifetimeCommand, PinId, ReadRowError};
 use blockraft_types::{Membership, NodeId, Position};
 use futures::future::join_all;
 use tracing::debug;
 
 use crate::keeper::clock_jump::ClockJumpDetector;
-use crate::keeper::host::{KeeperCatalog, KeeperError, PinKeeperHost, read};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperHost, read};
 
 /// A running member with a wall clock, which may be wrong.
 #[async_trait]
-pub trait ClockHost: PinKeeperHost {
+pub trait PinExpiryHost: PinKeeperHost {
     /// The id of the member.
     fn id(&self) -> NodeId;
 
@@ -36,14 +36,14 @@ pub trait ClockHost: PinKeeperHost {
     }
 
     /// Commits the command that lets a pin expire. A host with an audit log writes its line here.
-    async fn expire(&self, _pin: PinId, command: DagCommand) -> Result<DagOutcome, KeeperError> {
+    async fn expire(&self, _pin: PinId, command: DagCommand) -> Result<DagOutcome, PinKeeperError> {
         self.commit(command).await
     }
 }
 
 /// Reports the wall clock whenever another pin has become due by that clock, or the last report is ahead of the clock.
 /// Every member runs this future, which never completes.
-pub async fn report_clock(host: Arc<dyn ClockHost>) {
+pub async fn report_clock(host: Arc<dyn PinExpiryHost>) {
     let mut clock_jumps = ClockJumpDetector::new(host.now(), host.wall_clock(), host.clock_jump_delay());
     loop {
         host.sleep(BEAT).await;
@@ -53,7 +53,10 @@ pub async fn report_clock(host: Arc<dyn ClockHost>) {
     }
 }
 
-pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDetector) -> Result<(), KeeperError> {
+pub(crate) async fn report(
+    host: &dyn PinExpiryHost,
+    clock_jumps: &mut ClockJumpDetector,
+) -> Result<(), PinKeeperError> {
     let node = host.id();
     let time = host.wall_clock();
     clock_jumps.note(host.now(), time);
@@ -72,7 +75,7 @@ pub(crate) async fn report(host: &dyn ClockHost, clock_jumps: &mut ClockJumpDete
 
 /// Releases due pins, and ends each round of reports after a minute. Never returns: drop the future when the member no
 /// longer leads.
-pub async fn expire_pins(host: Arc<dyn ClockHost>) {
+pub async fn expire_pins(host: Arc<dyn PinExpiryHost>) {
     let mut round = None;
     loop {
         let should_continue = expire(&*host, &mut round).await.inspect_err(|error| debug!(%error, "pins_not_expired"));
@@ -81,7 +84,10 @@ pub async fn expire_pins(host: Arc<dyn ClockHost>) {
 }
 
 /// `seen` is the last round, with the time when it was first seen. Returns whether more pins may be due.
-pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
+pub(crate) async fn expire(
+    host: &dyn PinExpiryHost,
+    seen: &mut Option<(Position, Duration)>,
+) -> Result<bool, PinKeeperError> {
     let Some(clocks) = read(host, KeeperCatalog::clocks).await? else { return Ok(false) };
     let round = clocks.round();
     let term = host.rows().state().position.term;
@@ -104,7 +110,7 @@ pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Du
 ///
 /// The setting comes from the same catalog as the pins, so it holds from the first moment of a restored cluster. Voters
 /// then report no clocks either.
-fn due_pins(rows: &KeeperCatalog, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
+fn due_pins(rows: &KeeperCatalog, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, ReadRowError> {
     let due = rows.expiring(times, limit)?;
     Ok(if due.is_empty() || rows.is_expiry_paused()?.value { Vec::new() } else { due })
 }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{DagNodeId, GradualPin, PinId, PinMode, PinPhase, RowError};
+use blockraft_catalog::{DagNodeId, GradualPin, PinId, PinMode, PinPhase, ReadRowError};
 use parking_lot::Mutex;
 
-use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperReplica, read};
 use crate::keeper::progress::{PinProgress, is_stuck};
 use crate::keeper::scan::page;
 
@@ -17,7 +17,7 @@ use crate::keeper::scan::page;
 ///
 /// A pin is ignored while it waits only for absent blocks, or once it has made no progress for two minutes.
 #[derive(Debug, Default)]
-pub struct GcGuard {
+pub struct IncompletePinGcGuard {
     /// Locked only outside the runtime.
     pins: Arc<Mutex<IncompletePins>>,
     /// When the bucket last failed. A stalled pin may have been waiting for the links of blocks in the bucket.
@@ -34,12 +34,12 @@ pub struct GcPause {
     pub pin: PinId,
 }
 
-impl GcGuard {
+impl IncompletePinGcGuard {
     /// Notes the progress of pins. Call it about once a second.
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub async fn follow(&self, replica: &dyn KeeperReplica) -> Result<(), KeeperError> {
+    pub async fn follow(&self, replica: &dyn PinKeeperReplica) -> Result<(), PinKeeperError> {
         loop {
             let pins = Arc::clone(&self.pins);
             let now = replica.now();
@@ -53,7 +53,7 @@ impl GcGuard {
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub async fn releasing(&self, replica: &dyn KeeperReplica) -> Result<Vec<PinId>, KeeperError> {
+    pub async fn releasing(&self, replica: &dyn PinKeeperReplica) -> Result<Vec<PinId>, PinKeeperError> {
         self.follow(replica).await?;
         let pins = Arc::clone(&self.pins);
         let now = replica.now();
@@ -78,9 +78,9 @@ impl GcGuard {
     /// The catalog can't be read.
     pub async fn spare(
         &self,
-        replica: &dyn KeeperReplica,
+        replica: &dyn PinKeeperReplica,
         garbage: &mut BTreeSet<Multihash>,
-    ) -> Result<Option<GcPause>, KeeperError> {
+    ) -> Result<Option<GcPause>, PinKeeperError> {
         let mut walked = BTreeSet::new();
         // Further rounds are for the pins that are opened during the walks.
         for _ in 0..ROUNDS_MAX {
@@ -117,10 +117,10 @@ impl GcGuard {
 
 /// Takes the blocks below `root` out of `garbage`. Returns false if the DAG is too large.
 async fn spare_dag(
-    replica: &dyn KeeperReplica,
+    replica: &dyn PinKeeperReplica,
     root: DagNodeId,
     garbage: &mut BTreeSet<Multihash>,
-) -> Result<bool, KeeperError> {
+) -> Result<bool, PinKeeperError> {
     let mut met = BTreeSet::from([root]);
     let mut ahead = vec![root];
     let mut reads = 0;
@@ -168,7 +168,7 @@ struct IncompletePins {
 
 impl IncompletePins {
     /// Reads the changed pins, and a page of new pins. Returns whether that page was the last.
-    fn follow(&mut self, rows: &KeeperCatalog, now: Duration) -> Result<bool, RowError> {
+    fn follow(&mut self, rows: &KeeperCatalog, now: Duration) -> Result<bool, ReadRowError> {
         let changes = rows.changed_pins(self.seen);
         self.has_missed |= changes.pins.is_none();
         let listed = self.listed;
@@ -205,7 +205,7 @@ impl IncompletePins {
         rows: &KeeperCatalog,
         now: Duration,
         note_cluster_failure: Option<Duration>,
-    ) -> Result<Vec<(PinId, ProtectedBlocks)>, RowError> {
+    ) -> Result<Vec<(PinId, ProtectedBlocks)>, ReadRowError> {
         let is_hindered = note_cluster_failure.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
         let counts = |progress: &PinProgress| is_hindered || progress.stall(now) < STALL_TIMEOUT;
         let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{CatalogReader, DagCommand, DagLinks, DagNodeId, DagOutcome, PinId, RowError, Table};
+use blockraft_catalog::{CatalogReader, DagCommand, DagLinks, DagNodeId, DagOutcome, PinId, ReadRowError, Table};
 use futures::channel::oneshot;
 use thiserror::Error;
 
@@ -14,7 +14,7 @@ pub type KeeperCatalog = CatalogReader<Arc<dyn Table>>;
 
 /// A catalog with its blocks, and a clock.
 #[async_trait]
-pub trait KeeperReplica: Send + Sync {
+pub trait PinKeeperReplica: Send + Sync {
     /// The catalog.
     fn rows(&self) -> &KeeperCatalog;
 
@@ -25,20 +25,20 @@ pub trait KeeperReplica: Send + Sync {
     async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Reads the links from a block. An absent or malformed block has none.
-    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError>;
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, PinKeeperError>;
 }
 
 /// A running member.
 #[async_trait]
-pub trait PinKeeperHost: KeeperReplica {
-    /// Waits, by the clock of [`now`](KeeperReplica::now).
+pub trait PinKeeperHost: PinKeeperReplica {
+    /// Waits, by the clock of [`now`](PinKeeperReplica::now).
     async fn sleep(&self, time: Duration);
 
     /// Commits a command. The local catalog may show the effect later.
-    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError>;
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, PinKeeperError>;
 
     /// Advances a pin for a short time, by at least one step, and records the links that the pin is missing.
-    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError>;
+    async fn fill(&self, pin: PinId) -> Result<PinStepsOutcome, PinKeeperError>;
 
     /// Removes some outdated fetch records. Returns whether any records may be left.
     async fn tidy_fetches(&self) -> bool {
@@ -49,7 +49,7 @@ pub trait PinKeeperHost: KeeperReplica {
 /// The result of some steps of a pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum FillOutcome {
+pub enum PinStepsOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// Further steps can hold more blocks.
@@ -65,18 +65,18 @@ pub enum FillOutcome {
 /// A failure that may not recur in a later attempt.
 #[derive(Clone, Debug, Error)]
 #[error("{text}")]
-pub struct KeeperError {
+pub struct PinKeeperError {
     text: String,
     is_busy: bool,
 }
 
-impl KeeperError {
+impl PinKeeperError {
     /// A failure with the text of `cause`.
     pub fn new(cause: impl Display) -> Self {
         Self { text: cause.to_string(), is_busy: false }
     }
 
-    /// Whether [`KeeperReplica::run_offloaded`] dropped a read, which says nothing about the storage.
+    /// Whether [`PinKeeperReplica::run_offloaded`] dropped a read, which says nothing about the storage.
     #[must_use]
     pub const fn is_busy(&self) -> bool {
         self.is_busy
@@ -85,12 +85,13 @@ impl KeeperError {
 
 /// Reads catalog records outside the async runtime.
 pub(crate) async fn read<T: Send + 'static>(
-    replica: &(impl KeeperReplica + ?Sized),
-    read: impl FnOnce(&KeeperCatalog) -> Result<T, RowError> + Send + 'static,
-) -> Result<T, KeeperError> {
+    replica: &(impl PinKeeperReplica + ?Sized),
+    read: impl FnOnce(&KeeperCatalog) -> Result<T, ReadRowError> + Send + 'static,
+) -> Result<T, PinKeeperError> {
     let rows = replica.rows().clone();
     let (done, result) = oneshot::channel();
     replica.run_offloaded(Box::new(move || drop(done.send(read(&rows))))).await;
-    let busy = |_| KeeperError { text: "the node is too busy to read the pins, or is stopping".into(), is_busy: true };
-    result.await.map_err(busy)?.map_err(KeeperError::new)
+    let busy =
+        |_| PinKeeperError { text: "the node is too busy to read the pins, or is stopping".into(), is_busy: true };
+    result.await.map_err(busy)?.map_err(PinKeeperError::new)
 }

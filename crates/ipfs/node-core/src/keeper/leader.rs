@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 use tracing::{debug, warn};
 
 use crate::keeper::backfill::backfill;
-use crate::keeper::host::{KeeperError, PinKeeperHost, read};
+use crate::keeper::host::{PinKeeperError, PinKeeperHost, read};
 use crate::keeper::pin_queue::PinQueue;
 use crate::keeper::refunds::refund_lost_uploads;
 use crate::keeper::scan::{PinScan, ScannedPins};
-use crate::keeper::tasks::{NextRun, PinTask};
+use crate::keeper::tasks::{PinTask, PinTaskNextRun};
 
 /// Runs the leader's background tasks. Never returns: drop the future when the member no longer leads.
 ///
@@ -95,7 +95,7 @@ impl TaskQueue {
                     rounds.push(async move {
                         let next = self.task.run_round(host, pin, &mut memory).await.unwrap_or_else(|error| {
                             debug!(%pin, chore = ?self.task, %error, "pin_not_finished");
-                            NextRun::Stuck(FAILURE_REST)
+                            PinTaskNextRun::Stuck(FAILURE_REST)
                         });
                         self.pin_queue.lock().settle(pin, memory, next, host.now());
                     });
@@ -128,7 +128,7 @@ async fn tidy_fetches(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     }
 }
 
-fn report(error: &KeeperError) {
+fn report(error: &PinKeeperError) {
     warn!(%error, "pins_unreadable");
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::PinId;
 
-use crate::keeper::tasks::{NextRun, PinTaskState};
+use crate::keeper::tasks::{PinTaskNextRun, PinTaskState};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinQueue {
@@ -33,13 +33,13 @@ impl PinQueue {
     }
 
     /// Reschedules or drops a pin after an attempt.
-    pub(crate) fn settle(&mut self, pin: PinId, memory: PinTaskState, next: NextRun, now: Duration) {
+    pub(crate) fn settle(&mut self, pin: PinId, memory: PinTaskState, next: PinTaskNextRun, now: Duration) {
         let rest = match next {
-            NextRun::After(rest) => rest,
-            NextRun::Done if self.pins.get(&pin) == Some(&true) => Duration::ZERO,
-            NextRun::Stuck(rest) if self.has_capacity() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
-            NextRun::Stuck(_) | NextRun::Done => {
-                self.has_overflowed |= next != NextRun::Done;
+            PinTaskNextRun::After(rest) => rest,
+            PinTaskNextRun::Done if self.pins.get(&pin) == Some(&true) => Duration::ZERO,
+            PinTaskNextRun::Stuck(rest) if self.has_capacity() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
+            PinTaskNextRun::Stuck(_) | PinTaskNextRun::Done => {
+                self.has_overflowed |= next != PinTaskNextRun::Done;
                 self.pins.remove(&pin);
                 return;
             }
@@ -67,7 +67,7 @@ const TIME_PER_STUCK_PIN: Duration = Duration::from_millis(10);
 mod tests {
     use blockraft_types::LogIndex;
 
-    use super::{Duration, NextRun, PINS_MAX, PinId, PinQueue};
+    use super::{Duration, PINS_MAX, PinId, PinQueue, PinTaskNextRun};
 
     fn pin(number: usize) -> PinId {
         PinId { opened: LogIndex(1), number: number as u32 }
@@ -82,7 +82,7 @@ mod tests {
         pin_queue.add(pin(PINS_MAX), now);
         assert!(pin_queue.has_overflowed && pin_queue.pins.len() == PINS_MAX);
         while let Some((pin, memory)) = pin_queue.take(now) {
-            pin_queue.settle(pin, memory, NextRun::Stuck(now), now);
+            pin_queue.settle(pin, memory, PinTaskNextRun::Stuck(now), now);
         }
         assert!(pin_queue.has_capacity());
         pin_queue.add(pin(PINS_MAX), now);
@@ -96,9 +96,9 @@ mod tests {
         pin_queue.add(pin(0), now);
         let (pin, memory) = pin_queue.take(now).unwrap();
         pin_queue.add(pin, now);
-        pin_queue.settle(pin, memory, NextRun::Done, now);
+        pin_queue.settle(pin, memory, PinTaskNextRun::Done, now);
         assert!(pin_queue.take(now).is_some());
-        pin_queue.settle(pin, memory, NextRun::Done, now);
+        pin_queue.settle(pin, memory, PinTaskNextRun::Done, now);
         assert!(pin_queue.is_empty());
     }
 
@@ -108,7 +108,7 @@ mod tests {
         (0..2).for_each(|number| pin_queue.add(pin(number), Duration::ZERO));
         let rounds = [1, 2, 3, 4].map(Duration::from_secs).map(|now| {
             let (pin, memory) = pin_queue.take(now).unwrap();
-            pin_queue.settle(pin, memory, NextRun::After(Duration::ZERO), now);
+            pin_queue.settle(pin, memory, PinTaskNextRun::After(Duration::ZERO), now);
             pin.number
         });
         assert_eq!(rounds, [0, 1, 0, 1]);

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, MissingPart, PinId, RowError};
+use blockraft_catalog::{GradualPin, MissingDagNodePart, PinId, ReadRowError};
 
 use crate::keeper::host::KeeperCatalog;
 
@@ -28,7 +28,7 @@ impl PinProgress {
 }
 
 /// Whether a pin waits only for absent blocks, based on its first `limit` missing DAG nodes.
-pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bool, RowError> {
+pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bool, ReadRowError> {
     let Some(GradualPin { frontier, .. }) = rows.gradual_pin(&id)?.value else { return Ok(false) };
     if frontier.ahead != 0 || frontier.lacking == 0 {
         return Ok(false);
@@ -39,7 +39,7 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
         // The page omits the blocks that have arrived in the meantime.
-        if page.items.iter().filter(|missing| missing.lack == MissingPart::Block).count() < count {
+        if page.items.iter().filter(|missing| missing.lack == MissingDagNodePart::Block).count() < count {
             return Ok(false);
         }
         (left, after) = (left - count, page.next);

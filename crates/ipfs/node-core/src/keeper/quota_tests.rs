@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Codec, HashCode, Multihash};
-use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
+use blockraft_catalog::settings_records::{PIN_EXPIRY_PAUSED, SETTINGS, SettingChunkId, SettingHeadRecord, cid_of};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, CommandAuthor, DagCommand,
     DagLinks, DagNodeId, DagOutcome, Label, MemoryTable, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
@@ -13,14 +13,14 @@ use blockraft_catalog::{
     Uploads,
 };
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, Incarnation, Membership, NodeId, Position, Term,
 };
 use futures::FutureExt;
 use parking_lot::Mutex;
 
 use crate::keeper::clock_jump::ClockJumpDetector;
-use crate::keeper::expiry::{ClockHost, expire, report};
-use crate::keeper::host::{FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost};
+use crate::keeper::expiry::{PinExpiryHost, expire, report};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperHost, PinKeeperReplica, PinStepsOutcome};
 use crate::keeper::refunds::sweep;
 use crate::keeper::tasks::{PinTask, PinTaskState};
 
@@ -55,7 +55,7 @@ impl Member {
         let body = batch.finish();
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
-            EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+            EntryMetadata::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
         let applied = catalog.apply(&[Entry { head, body }], |_| None).unwrap();
         if let AnyOutcome::Dag(outcome) = applied[0].outcomes[0] { Some(outcome) } else { None }
     }
@@ -72,8 +72,8 @@ impl Member {
     }
 
     fn set_paused(&self, text: &str) {
-        let run = StoredChunk { generation: self.rows.state().position.index.0, bytes: text.len() };
-        let head = KeyRecord { claimed: run.generation, value: Some(vec![run]) };
+        let run = SettingChunkId { generation: self.rows.state().position.index.0, bytes: text.len() };
+        let head = SettingHeadRecord { claimed: run.generation, value: Some(vec![run]) };
         let part = (run.part_name(PIN_EXPIRY_PAUSED, 0), cid_of(&text.as_bytes()));
         for (name, cid) in [part, (format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"), cid_of(&head))] {
             let name = Label::new(name).unwrap();
@@ -92,7 +92,7 @@ impl Member {
 }
 
 #[async_trait]
-impl KeeperReplica for Member {
+impl PinKeeperReplica for Member {
     fn rows(&self) -> &KeeperCatalog {
         &self.rows
     }
@@ -105,7 +105,7 @@ impl KeeperReplica for Member {
         work();
     }
 
-    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, KeeperError> {
+    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, PinKeeperError> {
         Ok(DagLinks::default())
     }
 }
@@ -117,17 +117,17 @@ impl PinKeeperHost for Member {
         self.charge(4);
     }
 
-    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError> {
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, PinKeeperError> {
         Ok(self.apply(command).unwrap())
     }
 
-    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
+    async fn fill(&self, pin: PinId) -> Result<PinStepsOutcome, PinKeeperError> {
         let is_complete = self.apply(DagCommand::AdvancePin { pin }) == Some(DagOutcome::PinComplete);
-        Ok(if is_complete { FillOutcome::Complete } else { FillOutcome::Lacks })
+        Ok(if is_complete { PinStepsOutcome::Complete } else { PinStepsOutcome::Lacks })
     }
 }
 
-impl ClockHost for Member {
+impl PinExpiryHost for Member {
     fn id(&self) -> NodeId {
         NodeId(1)
     }

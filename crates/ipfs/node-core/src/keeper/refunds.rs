@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_catalog::{DagCommand, Names, RequestCommand};
 use tracing::debug;
 
-use crate::keeper::host::{KeeperError, PinKeeperHost, read};
+use crate::keeper::host::{PinKeeperError, PinKeeperHost, read};
 
 /// Never returns.
 pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
@@ -17,7 +17,7 @@ pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
 }
 
 /// Waits, and then refunds the earlier charges whose blocks are still absent, or whose upload was abandoned.
-pub(crate) async fn sweep(host: &dyn PinKeeperHost) -> Result<(), KeeperError> {
+pub(crate) async fn sweep(host: &dyn PinKeeperHost) -> Result<(), PinKeeperError> {
     let begun = read(host, |rows| rows.cluster_version()).await;
     host.sleep(PUT_TIME_MAX).await;
     let through = begun?.position.index;

@@ -1,9 +1,9 @@
 //! A pass over all gradual pins, page by page.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, RowError};
+use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, ReadRowError};
 
-use crate::keeper::host::{KeeperCatalog, KeeperError, KeeperReplica, read};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperReplica, read};
 
 #[derive(Debug, Default)]
 pub(crate) struct PinScan {
@@ -17,7 +17,10 @@ impl PinScan {
         self.is_wanted || self.after.is_some()
     }
 
-    pub(crate) async fn next(&mut self, replica: &(impl KeeperReplica + ?Sized)) -> Result<ScannedPins, KeeperError> {
+    pub(crate) async fn next(
+        &mut self,
+        replica: &(impl PinKeeperReplica + ?Sized),
+    ) -> Result<ScannedPins, PinKeeperError> {
         let after = self.after;
         let pins = read(replica, move |rows| page(rows, after)).await?;
         self.is_wanted &= after.is_some();
@@ -29,7 +32,7 @@ impl PinScan {
 pub(crate) type ScannedPins = Vec<(PinId, GradualPin)>;
 
 /// The next [`LIST_LIMIT_MAX`] gradual pins.
-pub(crate) fn page(rows: &KeeperCatalog, after: Option<PinId>) -> Result<ScannedPins, RowError> {
+pub(crate) fn page(rows: &KeeperCatalog, after: Option<PinId>) -> Result<ScannedPins, ReadRowError> {
     let gradual = |listed| match listed {
         ListedPin::Gradual { id, pin } => Some((id, *pin)),
         ListedPin::Immediate { .. } => None,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_catalog::{DagCommand, DagOutcome, GradualPin, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
-use crate::keeper::host::{FillOutcome, KeeperCatalog, KeeperError, PinKeeperHost, read};
+use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperHost, PinStepsOutcome, read};
 use crate::keeper::progress::{PinProgress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(crate) struct PinTaskState {
 
 /// When a task has to run on a pin again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NextRun {
+pub(crate) enum PinTaskNextRun {
     Done,
     After(Duration),
     /// No sooner than after this time. The pin may never make progress.
@@ -85,15 +85,15 @@ impl PinTask {
         host: &Arc<dyn PinKeeperHost>,
         id: PinId,
         task_state: &mut PinTaskState,
-    ) -> Result<NextRun, KeeperError> {
+    ) -> Result<PinTaskNextRun, PinKeeperError> {
         let pin = read(&**host, move |rows| rows.gradual_pin(&id)).await?.value;
-        let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(NextRun::Done) };
+        let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(PinTaskNextRun::Done) };
         task_state.progress.note(&pin, host.now());
         match self {
             Self::Fill => fill(&**host, id, pin, task_state).await,
             Self::Replace => match pin.notes.replaced_pin() {
-                Some(old) => finish_replacement(&**host, old, id).await.map(|()| NextRun::Done),
-                None => Ok(NextRun::Done),
+                Some(old) => finish_replacement(&**host, old, id).await.map(|()| PinTaskNextRun::Done),
+                None => Ok(PinTaskNextRun::Done),
             },
             Self::Release => release(&**host, id).await,
             Self::Measure => measure(host, id, LOOK).await,
@@ -117,34 +117,34 @@ async fn fill(
     id: PinId,
     pin: GradualPin,
     task_state: &mut PinTaskState,
-) -> Result<NextRun, KeeperError> {
+) -> Result<PinTaskNextRun, PinKeeperError> {
     if !core::mem::take(&mut task_state.is_under_way) && task_state.progress.stall(host.now()) < IDLE_TIME {
-        return Ok(NextRun::After(LOOK));
+        return Ok(PinTaskNextRun::After(LOOK));
     }
     let stopped = pin.is_over_quota().then(|| pin.clone());
     let must_wait = move |rows: &KeeperCatalog| {
         stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.exceeds_quota(&pin))
     };
     if pin.waits_for_blocks() && read(host, must_wait).await? {
-        return Ok(NextRun::Stuck(LOOK));
+        return Ok(PinTaskNextRun::Stuck(LOOK));
     }
     Ok(match host.fill(id).await? {
-        FillOutcome::Complete => {
+        PinStepsOutcome::Complete => {
             info!(pin = %id, "finished_pin");
-            NextRun::Done
+            PinTaskNextRun::Done
         }
-        FillOutcome::Gone => NextRun::Done,
-        FillOutcome::Partial => {
+        PinStepsOutcome::Gone => PinTaskNextRun::Done,
+        PinStepsOutcome::Partial => {
             task_state.is_under_way = true;
-            NextRun::After(Duration::ZERO)
+            PinTaskNextRun::After(Duration::ZERO)
         }
-        FillOutcome::Lacks | FillOutcome::Unfit if !pin.waits_for_blocks() => {
+        PinStepsOutcome::Lacks | PinStepsOutcome::Unfit if !pin.waits_for_blocks() => {
             host.commit(DagCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
             // The pin stays if a pin request has joined it in the meantime.
-            NextRun::After(LOOK)
+            PinTaskNextRun::After(LOOK)
         }
-        FillOutcome::Lacks => NextRun::Stuck(LOOK),
-        FillOutcome::Unfit => NextRun::Stuck(UNFIT_REST),
+        PinStepsOutcome::Lacks => PinTaskNextRun::Stuck(LOOK),
+        PinStepsOutcome::Unfit => PinTaskNextRun::Stuck(UNFIT_REST),
     })
 }
 
@@ -152,7 +152,7 @@ async fn fill(
 ///
 /// # Errors
 /// The call may be repeated after any error.
-pub async fn finish_replacement(host: &dyn PinKeeperHost, old: PinId, new: PinId) -> Result<(), KeeperError> {
+pub async fn finish_replacement(host: &dyn PinKeeperHost, old: PinId, new: PinId) -> Result<(), PinKeeperError> {
     let (chain, is_complete) = read(host, move |rows| {
         let is_complete = rows.gradual_pin(&new)?.value.is_some_and(|pin| pin.phase == PinPhase::Complete);
         Ok((rows.replaced_pins(old, new)?, is_complete))
@@ -164,15 +164,19 @@ pub async fn finish_replacement(host: &dyn PinKeeperHost, old: PinId, new: PinId
     host.commit(DagCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop)
 }
 
-async fn release(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, KeeperError> {
+async fn release(host: &dyn PinKeeperHost, pin: PinId) -> Result<PinTaskNextRun, PinKeeperError> {
     if let DagOutcome::PinGoesOn { .. } = host.commit(DagCommand::AdvancePin { pin }).await? {
-        return Ok(NextRun::After(Duration::ZERO));
+        return Ok(PinTaskNextRun::After(Duration::ZERO));
     }
     info!(%pin, "released_pin");
-    Ok(NextRun::Done)
+    Ok(PinTaskNextRun::Done)
 }
 
-async fn measure(host: &Arc<dyn PinKeeperHost>, pin: PinId, time_max: Duration) -> Result<NextRun, KeeperError> {
+async fn measure(
+    host: &Arc<dyn PinKeeperHost>,
+    pin: PinId,
+    time_max: Duration,
+) -> Result<PinTaskNextRun, PinKeeperError> {
     // The blocking work ends when this future is dropped.
     let clock = Arc::new(Arc::clone(host));
     let alive = Arc::downgrade(&clock);
@@ -181,14 +185,18 @@ async fn measure(host: &Arc<dyn PinKeeperHost>, pin: PinId, time_max: Duration) 
     if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, should_continue)).await? {
         host.commit(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;
     }
-    Ok(NextRun::Done)
+    Ok(PinTaskNextRun::Done)
 }
 
-async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, KeeperError> {
+async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<PinTaskNextRun, PinKeeperError> {
     let begun = host.now();
     let outcome = host.commit(DagCommand::Request(RequestCommand::ConvertPin(pin))).await?;
     host.sleep(PAUSE_PER_STEP * host.now().saturating_sub(begun)).await;
-    Ok(if matches!(outcome, DagOutcome::PinGoesOn { .. }) { NextRun::After(Duration::ZERO) } else { NextRun::Done })
+    Ok(if matches!(outcome, DagOutcome::PinGoesOn { .. }) {
+        PinTaskNextRun::After(Duration::ZERO)
+    } else {
+        PinTaskNextRun::Done
+    })
 }
 
 /// Releasing too early is safe: the MFS change only has to retry, and the catalog keeps the pin of the root.
@@ -197,16 +205,16 @@ async fn drop_leftover(
     id: PinId,
     pin: &GradualPin,
     task_state: &PinTaskState,
-) -> Result<NextRun, KeeperError> {
+) -> Result<PinTaskNextRun, PinKeeperError> {
     let root = read(host, |rows| rows.reference(&Label::mfs_reference())).await?.value;
     if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.root_with_cid_version()) {
-        return Ok(NextRun::Done);
+        return Ok(PinTaskNextRun::Done);
     }
     let timeout = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
     if task_state.progress.stall(host.now()) < timeout {
-        return Ok(NextRun::After(LOOK));
+        return Ok(PinTaskNextRun::After(LOOK));
     }
-    host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| NextRun::Done)
+    host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| PinTaskNextRun::Done)
 }
 
 /// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was meant to renew. If
@@ -217,14 +225,16 @@ async fn drop_interim(
     interim: &GradualPin,
     original: PinId,
     task_state: &PinTaskState,
-) -> Result<NextRun, KeeperError> {
+) -> Result<PinTaskNextRun, PinKeeperError> {
     let pin = read(host, move |rows| rows.gradual_pin(&original)).await?.value;
     let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
-    let Some(pin) = pin.filter(is_alike) else { return Ok(NextRun::Done) };
+    let Some(pin) = pin.filter(is_alike) else { return Ok(PinTaskNextRun::Done) };
     if pin.phase != PinPhase::Complete || task_state.progress.stall(host.now()) < LEFTOVER_TIME {
-        return Ok(NextRun::Stuck(LOOK));
+        return Ok(PinTaskNextRun::Stuck(LOOK));
     }
-    host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| NextRun::Done)
+    host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original }))
+        .await
+        .map(|_| PinTaskNextRun::Done)
 }
 
 /// The interval at which a waiting pin is polled.

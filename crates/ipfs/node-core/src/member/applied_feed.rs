@@ -12,16 +12,16 @@ use tracing::error;
 
 use crate::member::payload::BlockPayload;
 use crate::payloads::ExchangeInput;
-use crate::payloads::ticket::CheckTicket;
+use crate::payloads::ticket::CatalogQueryId;
 
 /// The sending end, shared by the apply thread and the tasks that look up rows.
 #[derive(Debug)]
-pub struct AppliedFeed<P = BlockPayload> {
+pub struct AppliedEntrySender<P = BlockPayload> {
     // The lock defines the order: look-up and sending are one step under the lock.
     inputs: Mutex<mpsc::UnboundedSender<ExchangeInput<P>>>,
 }
 
-impl<P> AppliedFeed<P> {
+impl<P> AppliedEntrySender<P> {
     /// Creates both ends. The number of queued inputs is limited by how far the apply thread may be ahead of the loop.
     pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<ExchangeInput<P>>) {
         let (inputs, told) = mpsc::unbounded_channel();
@@ -43,7 +43,7 @@ impl<P> AppliedFeed<P> {
     /// the other slot.
     ///
     /// Entries can be applied during the look-up.
-    pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CheckTicket, names: Vec<Multihash>) {
+    pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CatalogQueryId, names: Vec<Multihash>) {
         let row_names = self.in_order(|| (rows.row_names(), Vec::new()));
         let named = row_names.include_many(&names);
         // Release the view first: a table may let writes wait for open views, and the writer holds the lock that is

@@ -3,19 +3,19 @@
 //! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), this machine only returns the next step. The caller
 //! performs the step: either the node's read path, which waits, or a simulation, which doesn't.
 
-use blockraft_catalog::{AsOf, BlockRecord};
+use blockraft_catalog::{BlockRecord, ValueAtLogPosition};
 use blockraft_types::{LogIndex, Position};
 
 use crate::member::consistency::Consistency;
-use crate::member::read_machine::{ReadBasis, ReplicaView, fresh};
+use crate::member::read_machine::{ReadFreshnessBasis, ReplicaView, fresh};
 
 /// The progress of a batch of reads.
 #[derive(Clone, Debug)]
 pub struct BatchReadMachine {
     /// The index that must be applied before the first lookup, unless a proof of freshness replaces it.
     at_least: LogIndex,
-    basis: ReadBasis,
-    rows: AsOf<Vec<Option<BlockRecord>>>,
+    basis: ReadFreshnessBasis,
+    rows: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
     stage: BatchReadStage,
 }
 
@@ -53,21 +53,21 @@ impl BatchReadMachine {
         };
         let must_apply = consistency.must_apply();
         let (basis, step) = match (proof, must_apply) {
-            (Some(proof), _) => (ReadBasis::Freshness(proof), BatchReadStep::Look),
-            (None, Some(at_least)) => (ReadBasis::Sufficient, BatchReadStep::CatchUp { at_least }),
-            (None, None) => (ReadBasis::Sufficient, BatchReadStep::Look),
+            (Some(proof), _) => (ReadFreshnessBasis::Freshness(proof), BatchReadStep::Look),
+            (None, Some(at_least)) => (ReadFreshnessBasis::Sufficient, BatchReadStep::CatchUp { at_least }),
+            (None, None) => (ReadFreshnessBasis::Sufficient, BatchReadStep::Look),
         };
-        let rows = AsOf { position: Position::ZERO, value: Vec::new() };
+        let rows = ValueAtLogPosition { position: Position::ZERO, value: Vec::new() };
         let at_least = must_apply.unwrap_or(LogIndex::ZERO);
         (Self { at_least, basis, rows, stage: BatchReadStage::Reading }, step)
     }
 
     /// Reports the rows that the lookup found, in request order.
-    pub fn looked(&mut self, rows: AsOf<Vec<Option<BlockRecord>>>) -> BatchReadStep {
-        let rests_on_proof = matches!(self.basis, ReadBasis::Freshness(_));
+    pub fn looked(&mut self, rows: ValueAtLogPosition<Vec<Option<BlockRecord>>>) -> BatchReadStep {
+        let rests_on_proof = matches!(self.basis, ReadFreshnessBasis::Freshness(_));
         if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
             // Absence is reported only after a read index that is younger than the request.
-            self.basis = ReadBasis::Sufficient;
+            self.basis = ReadFreshnessBasis::Sufficient;
             return BatchReadStep::CatchUp { at_least: self.at_least };
         }
         self.rows = rows;
@@ -84,9 +84,9 @@ impl BatchReadMachine {
         let lacks = self.stage == BatchReadStage::Lacking;
         self.stage = BatchReadStage::Finishing;
         let is_founded = match self.basis {
-            ReadBasis::Sufficient => true,
+            ReadFreshnessBasis::Sufficient => true,
             // A block that vanished meanwhile may have been put again before the request: only a read index can tell.
-            ReadBasis::Freshness(proof) => !lacks && replica_view.freshness.holds(proof, replica_view.now),
+            ReadFreshnessBasis::Freshness(proof) => !lacks && replica_view.freshness.holds(proof, replica_view.now),
         };
         if !is_founded {
             // A block vanished, or the proof expired because reading took long or this process was paused. The bytes

@@ -12,14 +12,14 @@ use bytes::{Buf, Bytes};
 
 /// The parts of a chunk besides rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ChunkExtras {
+pub(crate) struct SnapshotChunkExtras {
     /// The [encoded](Clients::encode) sessions and imports of clients, in the last chunk; empty without any.
     pub(crate) clients: Bytes,
     /// Records of gradual pins and references.
     pub(crate) records: Vec<PinRecord>,
 }
 
-impl ChunkExtras {
+impl SnapshotChunkExtras {
     /// The bytes for a chunk; empty without any content.
     pub(crate) fn encode(&self) -> Bytes {
         let Self { clients, records } = self;

@@ -8,24 +8,26 @@ use std::sync::Arc;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::tiering::is_safe_in_bucket;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter, Table};
-use blockraft_driver::{ReconciledState, reconcile};
+use blockraft_driver::{ReconciledLogState, reconcile};
 use blockraft_log::{Anchor, LogState, LogStore};
-use blockraft_types::{ChainDigest, GroupId, HardState, LogIndex, LostTail, Membership, Position};
+use blockraft_types::{ChainDigest, GroupId, HardState, LogIndex, LostLogTail, Membership, Position};
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
-use crate::member::applied_feed::AppliedFeed;
+use crate::member::applied_feed::AppliedEntrySender;
 use crate::member::config::Identity;
-use crate::member::decoded::DecodedBodies;
-use crate::member::gate::NodeGate;
-use crate::member::inline_pending::InlinePending;
+use crate::member::decoded::DecodedEntryCache;
+use crate::member::gate::DataPlaneAppendGate;
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::lost_tail;
 use crate::member::machine::CatalogMachine;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::member::replay::{InlinedBlockSource, ReferencedBlock, ReplayContext};
 use crate::member::start_error::StartError;
-use crate::payloads::{Exchange, ExchangeEffect, ExchangeInput, ExchangeStatus, ProcessIdentity as ExchangeIdentity};
+use crate::payloads::{
+    ExchangeEffect, ExchangeInput, ExchangeStatus, PayloadExchange, ProcessIdentity as ExchangeIdentity,
+};
 
 /// The identity, the settings and the disks of a member.
 #[derive(Debug)]
@@ -37,7 +39,7 @@ pub struct MemberResources<'a> {
     /// The initial members of the group.
     pub genesis: &'a Membership,
     /// The limits of the data plane.
-    pub exchange: crate::payloads::ExchangeConfig,
+    pub exchange: crate::payloads::PayloadExchangeConfig,
     /// The log of the node; a missing group is created in it.
     pub log: &'a mut dyn LogStore,
     /// The block store of the node.
@@ -67,13 +69,13 @@ pub struct MemberComponents<P = BlockPayload> {
     /// Applies committed entries.
     pub machine: CatalogMachine<P>,
     /// The data plane at the replica's gate.
-    pub gate: NodeGate<P>,
+    pub gate: DataPlaneAppendGate<P>,
     /// Reads the catalog.
     pub rows: CatalogReader<Arc<dyn Table>>,
     /// Inlined blocks that are applied and not yet in the block store.
-    pub inline: Arc<InlinePending>,
+    pub inline: Arc<PendingInlineBlocks>,
     /// Responds to the data plane's row queries, in order with the results of applied entries.
-    pub told: Arc<AppliedFeed<P>>,
+    pub told: Arc<AppliedEntrySender<P>>,
     /// Inputs for the data plane: the results of applied entries, and responses to row queries.
     pub machine_inputs: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
@@ -117,14 +119,14 @@ impl<P: MemberPayload> MemberComponents<P> {
         lost_tail::examine(identity.node, &remains, &catalog, genesis)?;
         // Entries dropped by a reset may hold the only copy of inlined blocks.
         let mut rescued = Vec::new();
-        if let Some(LostTail { term, index }) = remains.lost_tail {
+        if let Some(LostLogTail { term, index }) = remains.lost_tail {
             warn!(last = %remains.last.position, lost = index.0, term = term.0, "recovering_lost_tail");
             let store = InlinedBlockSource { reader: log.reader(), group, blocks };
             rescued = store.inlined(&remains, applied).await.map_err(|source| StartError::ReadLog { group, source })?;
         }
         // Consensus refuses to start with a log that ends before the applied position, unless the cause is known.
         let may_be_behind = catalog.is_installed() || remains.lost_tail.is_some();
-        if may_be_behind && reconcile(log, group, anchor).map_err(StartError::Reconcile)? == ReconciledState::Reset {
+        if may_be_behind && reconcile(log, group, anchor).map_err(StartError::Reconcile)? == ReconciledLogState::Reset {
             info!(applied = %anchor.position, "log_begins_after_catalog");
         } else {
             rescued.clear();
@@ -132,10 +134,10 @@ impl<P: MemberPayload> MemberComponents<P> {
         let state = load_or_begin(log, group, genesis_chain)?;
         let importer = catalog.importer();
 
-        let inline = Arc::new(InlinePending::new(usize::try_from(config.inline_bytes_max).unwrap_or(usize::MAX)));
+        let inline = Arc::new(PendingInlineBlocks::new(usize::try_from(config.inline_bytes_max).unwrap_or(usize::MAX)));
         let Identity { node, incarnation, boot, .. } = identity;
-        let mut exchange =
-            Exchange::new(ExchangeIdentity { node, incarnation, boot }, config).map_err(StartError::ExchangeConfig)?;
+        let mut exchange = PayloadExchange::new(ExchangeIdentity { node, incarnation, boot }, config)
+            .map_err(StartError::ExchangeConfig)?;
         let membership = catalog.membership().cloned().unwrap_or_else(|| (LogIndex::ZERO, genesis.clone()));
         if membership.1.is_removed(node) {
             return Err(StartError::Removed { node, index: membership.0 });
@@ -156,12 +158,12 @@ impl<P: MemberPayload> MemberComponents<P> {
             replay.run(&state, (applied, rescued)).await.map_err(|source| StartError::ReadLog { group, source })?;
 
         let (effect_sender, effects) = mpsc::unbounded_channel();
-        let (told, machine_inputs) = AppliedFeed::new();
+        let (told, machine_inputs) = AppliedEntrySender::new();
         let told = Arc::new(told);
         let (status_in, exchange_status) = watch::channel(exchange.status());
-        let bodies = Arc::new(DecodedBodies::default());
+        let bodies = Arc::new(DecodedEntryCache::default());
         let machine = CatalogMachine::new(catalog, Arc::clone(&inline), Arc::clone(&told), Arc::clone(&bodies));
-        let gate = NodeGate::new(exchange, applied, Arc::clone(&inline), effect_sender, status_in, bodies);
+        let gate = DataPlaneAppendGate::new(exchange, applied, Arc::clone(&inline), effect_sender, status_in, bodies);
         Ok(Self {
             log: state,
             membership,

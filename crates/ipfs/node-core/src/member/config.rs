@@ -36,7 +36,7 @@ pub struct NodeConfig {
     /// The settings of consensus and of its loop.
     pub driver: DriverConfig,
     /// The limits of the data plane; `None` for the defaults that match the driver's tick.
-    pub exchange: Option<crate::payloads::ExchangeConfig>,
+    pub exchange: Option<crate::payloads::PayloadExchangeConfig>,
     /// The limits for requests.
     pub limits: NodeLimits,
     /// The high-water marks of the other members from the previous run: the last value of `Node::witness` in

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::batch::{self, DecodeBatchError};
 use blockraft_catalog::{AnyCommand, Command, Request};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -20,7 +20,7 @@ use crate::payloads::BlockDescriptor;
 
 /// The decoded body of an entry.
 #[derive(Debug)]
-pub struct DecodedBody {
+pub struct DecodedEntryBody {
     requests: Result<Vec<Request>, DecodeBatchError>,
     /// The inlined blocks, except those that were found to have another hash.
     inlined: Vec<VouchedBlock>,
@@ -32,20 +32,20 @@ pub struct DecodedBody {
 ///
 /// The cache is limited in bytes: an evicted body is decoded again.
 #[derive(Debug, Default)]
-pub struct DecodedBodies {
-    kept: Mutex<BodyCacheState>,
+pub struct DecodedEntryCache {
+    kept: Mutex<DecodedEntryCacheState>,
 }
 
 #[derive(Debug, Default)]
-struct BodyCacheState {
+struct DecodedEntryCacheState {
     /// The bodies with their sizes in bytes.
-    bodies: HashMap<BodyDigest, (Arc<DecodedBody>, usize)>,
+    bodies: HashMap<BodyDigest, (Arc<DecodedEntryBody>, usize)>,
     /// The oldest digests first. Some of the bodies are already removed.
     order: VecDeque<BodyDigest>,
     bytes: usize,
 }
 
-impl DecodedBody {
+impl DecodedEntryBody {
     /// Decodes a body and hashes the inlined blocks.
     #[must_use]
     pub fn new(body: &Bytes) -> Self {
@@ -135,17 +135,17 @@ impl DecodedBody {
     }
 }
 
-impl DecodedBodies {
+impl DecodedEntryCache {
     /// Decodes a body and hashes its inlined blocks: before a proposal, or if the leader's hash can't be trusted.
-    pub fn decode(&self, body: &Bytes) -> Arc<DecodedBody> {
+    pub fn decode(&self, body: &Bytes) -> Arc<DecodedEntryBody> {
         self.keep(BodyDigest::of(body), body)
     }
 
     /// As [`decode`](Self::decode), but hashes nothing if the body inlines exactly the `hashed` blocks, in their order.
-    pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<DecodedBody> {
+    pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<DecodedEntryBody> {
         // The digest comes first: if the blocks match afterwards, it is the digest of the hashed bytes.
         let digest = BodyDigest::of(body);
-        match DecodedBody::of_hashed(body, hashed) {
+        match DecodedEntryBody::of_hashed(body, hashed) {
             Some(decoded) => self.add(digest, decoded, body),
             None => self.keep(digest, body),
         }
@@ -153,11 +153,11 @@ impl DecodedBodies {
 
     /// Decodes the body of an entry from a leader, without hashing the inlined blocks. Ignores a body that doesn't
     /// match its head.
-    pub fn receive(&self, head: &EntryHead, body: &Bytes) {
+    pub fn receive(&self, head: &EntryMetadata, body: &Bytes) {
         let is_known = self.kept().bodies.contains_key(&head.body_digest);
         if head.kind == EntryKind::Command
             && !is_known
-            && let Some(decoded) = DecodedBody::vouched(head.body_digest, body)
+            && let Some(decoded) = DecodedEntryBody::vouched(head.body_digest, body)
         {
             self.add(head.body_digest, decoded, body);
         }
@@ -167,43 +167,43 @@ impl DecodedBodies {
     ///
     /// The body must match the head of the entry.
     #[must_use]
-    pub fn of(&self, entry: &Entry) -> Arc<DecodedBody> {
+    pub fn of(&self, entry: &Entry) -> Arc<DecodedEntryBody> {
         match entry.head.kind {
             EntryKind::Command => self.keep(entry.head.body_digest, &entry.body),
-            EntryKind::Blank | EntryKind::Membership(_) => Arc::new(DecodedBody::nothing()),
+            EntryKind::Blank | EntryKind::Membership(_) => Arc::new(DecodedEntryBody::nothing()),
         }
     }
 
     /// Removes and returns the decoded body of an entry that is being applied.
     #[must_use]
-    pub fn take(&self, entry: &Entry) -> Arc<DecodedBody> {
+    pub fn take(&self, entry: &Entry) -> Arc<DecodedEntryBody> {
         let kept = self.kept().remove(&entry.head.body_digest);
-        kept.unwrap_or_else(|| Arc::new(DecodedBody::of(entry)))
+        kept.unwrap_or_else(|| Arc::new(DecodedEntryBody::of(entry)))
     }
 
-    fn keep(&self, digest: BodyDigest, body: &Bytes) -> Arc<DecodedBody> {
+    fn keep(&self, digest: BodyDigest, body: &Bytes) -> Arc<DecodedEntryBody> {
         if let Some((decoded, _)) = self.kept().bodies.get(&digest) {
             return Arc::clone(decoded);
         }
         // The lock is released meanwhile. If two threads decode the same body, both results are right.
-        self.add(digest, DecodedBody::new(body), body)
+        self.add(digest, DecodedEntryBody::new(body), body)
     }
 
-    fn add(&self, digest: BodyDigest, decoded: DecodedBody, body: &Bytes) -> Arc<DecodedBody> {
+    fn add(&self, digest: BodyDigest, decoded: DecodedEntryBody, body: &Bytes) -> Arc<DecodedEntryBody> {
         let decoded = Arc::new(decoded);
         let commands = decoded.requests().map_or(0, <[Request]>::len);
         self.kept().add(digest, Arc::clone(&decoded), body.len() + commands * size_of::<Request>());
         decoded
     }
 
-    fn kept(&self) -> MutexGuard<'_, BodyCacheState> {
+    fn kept(&self) -> MutexGuard<'_, DecodedEntryCacheState> {
         // The fields change together, in statements that can't panic.
         self.kept.lock()
     }
 }
 
-impl BodyCacheState {
-    fn add(&mut self, digest: BodyDigest, decoded: Arc<DecodedBody>, bytes: usize) {
+impl DecodedEntryCacheState {
+    fn add(&mut self, digest: BodyDigest, decoded: Arc<DecodedEntryBody>, bytes: usize) {
         if self.bodies.insert(digest, (decoded, bytes)).is_some() {
             return;
         }
@@ -216,7 +216,7 @@ impl BodyCacheState {
         }
     }
 
-    fn remove(&mut self, digest: &BodyDigest) -> Option<Arc<DecodedBody>> {
+    fn remove(&mut self, digest: &BodyDigest) -> Option<Arc<DecodedEntryBody>> {
         let (decoded, bytes) = self.bodies.remove(digest)?;
         self.bytes -= bytes;
         // Entries are applied roughly in the order of their arrival.

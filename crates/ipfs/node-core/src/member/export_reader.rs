@@ -8,17 +8,17 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{CatalogExport, PinRecord, RowError};
+use blockraft_catalog::{CatalogExport, PinRecord, ReadRowError};
 use bytes::Bytes;
 
-use crate::member::chunk_extras::ChunkExtras;
+use crate::member::chunk_extras::SnapshotChunkExtras;
 use crate::member::marker_row::marker;
 use crate::member::snapshot::{chunk_of, clients_of};
-use crate::payloads::{MoreRows, SnapshotChunk};
+use crate::payloads::{ChunkContinuation, SnapshotChunk};
 
 /// Reads the chunks of one export, for one receiver.
 #[derive(Debug)]
-pub struct ExportReader<'a> {
+pub struct SnapshotExportReader<'a> {
     export: &'a CatalogExport<'a>,
     /// The number of records of gradual pins.
     records: u64,
@@ -39,12 +39,12 @@ struct ChunkBoundary {
     record: Option<Bytes>,
 }
 
-impl<'a> ExportReader<'a> {
+impl<'a> SnapshotExportReader<'a> {
     /// A reader at the first row.
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn new(export: &'a CatalogExport<'a>) -> Result<Self, RowError> {
+    pub fn new(export: &'a CatalogExport<'a>) -> Result<Self, ReadRowError> {
         Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
     }
 
@@ -59,7 +59,7 @@ impl<'a> ExportReader<'a> {
         after: Option<Multihash>,
         rows_max: usize,
         payload_bytes_max: u64,
-    ) -> Result<Option<SnapshotChunk>, RowError> {
+    ) -> Result<Option<SnapshotChunk>, ReadRowError> {
         let begin = match after {
             _ if self.records == 0 => ChunkBoundary { after, ..ChunkBoundary::default() },
             None => ChunkBoundary::default(),
@@ -76,7 +76,7 @@ impl<'a> ExportReader<'a> {
             _ => rows_max.min(usize::try_from(RECORDS_MAX * rows_left / records_left).unwrap_or(rows_max)).max(1),
         };
         let mut chunk = chunk_of(after, self.export.rows(after, rows_max)?, payload_bytes_max);
-        let ends_rows = chunk.rest == MoreRows::Nothing;
+        let ends_rows = chunk.rest == ChunkContinuation::Nothing;
         let rows = chunk.rows.len() as u64;
         let share = match records_left {
             all if ends_rows => all,
@@ -84,9 +84,9 @@ impl<'a> ExportReader<'a> {
         };
         let (records, rest) = self.records(begin.record.clone(), share)?;
         let records_sent = begin.records + records.len() as u64;
-        if ends_rows && rest == MoreRows::More {
+        if ends_rows && rest == ChunkContinuation::More {
             chunk.rows.push(marker(records_sent));
-            chunk.rest = MoreRows::More;
+            chunk.rest = ChunkContinuation::More;
         }
         if self.records > 0 {
             self.ends.retain(|end| end.after != chunk.rows.last().map(|row| row.named.name));
@@ -98,18 +98,22 @@ impl<'a> ExportReader<'a> {
             });
             self.ends.drain(..self.ends.len().saturating_sub(ENDS_MAX));
         }
-        let clients = if chunk.rest == MoreRows::Nothing { clients_of(self.export)? } else { Bytes::new() };
-        chunk.clients = ChunkExtras { clients, records }.encode();
+        let clients = if chunk.rest == ChunkContinuation::Nothing { clients_of(self.export)? } else { Bytes::new() };
+        chunk.clients = SnapshotChunkExtras { clients, records }.encode();
         Ok(Some(chunk))
     }
 
-    /// The first `count` records that follow the record `after`; fewer, with [`MoreRows::More`], if they don't fit.
-    fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, MoreRows), RowError> {
+    /// The first `count` records that follow the record `after`; fewer, with [`ChunkContinuation::More`], if they don't fit.
+    fn records(
+        &self,
+        mut after: Option<Bytes>,
+        count: u64,
+    ) -> Result<(Vec<PinRecord>, ChunkContinuation), ReadRowError> {
         let mut records = Vec::new();
         let mut bytes = 0;
         while (records.len() as u64) < count {
             if bytes >= RECORD_BYTES_MAX {
-                return Ok((records, MoreRows::More));
+                return Ok((records, ChunkContinuation::More));
             }
             let left = count - records.len() as u64;
             let limit = usize::try_from(left).unwrap_or(LIST_LIMIT_MAX).min(LIST_LIMIT_MAX);
@@ -121,7 +125,7 @@ impl<'a> ExportReader<'a> {
                 break;
             }
         }
-        Ok((records, MoreRows::Nothing))
+        Ok((records, ChunkContinuation::Nothing))
     }
 }
 

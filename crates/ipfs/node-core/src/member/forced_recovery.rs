@@ -14,8 +14,8 @@ use blockraft_blocks::{BlockStore, WriteError};
 use blockraft_catalog::catalog::OpenError;
 use blockraft_catalog::{Catalog, CatalogReader, Table};
 use blockraft_driver::forced_recovery as algorithm;
-use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal, SurvivorState};
-use blockraft_driver::{PersistedState, ReconcileError, RestoreFailure, reconcile, restore};
+use blockraft_driver::forced_recovery::{ForcedRecoveryPlan, ForcedRecoveryRefusal, SurvivorState};
+use blockraft_driver::{LogStateAlignmentError, PersistedState, RestoreFailure, reconcile, restore};
 use blockraft_log::{Anchor, LoadError, LogState, LogStore, PersistError, ReadError};
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, NodeId, Position};
 use thiserror::Error;
@@ -46,7 +46,7 @@ pub struct StoppedMember<'a> {
 /// No data was changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum SurveyError {
+pub enum DiskInspectionError {
     /// The log belongs to another cluster, or to a group with other initial members.
     #[error("the log belongs to another cluster or other initial members")]
     ForeignLog,
@@ -70,10 +70,10 @@ pub enum RecoverError {
     },
     /// The survey of the disks failed.
     #[error(transparent)]
-    Survey(#[from] SurveyError),
+    Survey(#[from] DiskInspectionError),
     /// The recovery is not allowed, or not necessary. No data was changed.
     #[error(transparent)]
-    Refused(#[from] RecoveryRefusal),
+    Refused(#[from] ForcedRecoveryRefusal),
     /// Log entries that may hold the only copy of a block couldn't be read.
     #[error("reading the log")]
     ReadLog(#[source] ReadError),
@@ -82,7 +82,7 @@ pub enum RecoverError {
     StoreBlocks(#[source] WriteError),
     /// The log couldn't be reset to the catalog's position.
     #[error("resetting the log to the catalog's last applied entry")]
-    Reconcile(#[source] ReconcileError),
+    Reconcile(#[source] LogStateAlignmentError),
     /// Log and catalog don't match, and the node couldn't start afterwards either. The log is unchanged.
     #[error("the log and the catalog are inconsistent")]
     Restore(#[source] RestoreFailure),
@@ -98,8 +98,8 @@ impl StoppedMember<'_> {
     ///
     /// # Errors
     ///
-    /// See [`SurveyError`].
-    pub fn survey(&self, log: &LogState) -> Result<SurvivorState, SurveyError> {
+    /// See [`DiskInspectionError`].
+    pub fn survey(&self, log: &LogState) -> Result<SurvivorState, DiskInspectionError> {
         self.look(log.clone()).map(|held| held.remnant(self))
     }
 
@@ -107,17 +107,18 @@ impl StoppedMember<'_> {
     ///
     /// # Errors
     ///
-    /// [`SurveyError::Catalog`].
-    pub fn applied(&self) -> Result<Anchor, SurveyError> {
+    /// [`DiskInspectionError::Catalog`].
+    pub fn applied(&self) -> Result<Anchor, DiskInspectionError> {
         let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
-        let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
+        let catalog =
+            Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(DiskInspectionError::Catalog)?;
         Ok(Anchor { position: catalog.state().position, chain: catalog.state().chain })
     }
 
     /// Continues the group with this member alone, after an operator confirmed that `lost` never come back.
     ///
     /// The result is durable when the call returns. Repeating the call is safe, also after a power cut or a cancelled
-    /// call. Returns the executed plan, or [`RecoveryPlan::AlreadySo`].
+    /// call. Returns the executed plan, or [`ForcedRecoveryPlan::AlreadySo`].
     ///
     /// # Errors
     ///
@@ -127,7 +128,7 @@ impl StoppedMember<'_> {
         log: &mut dyn LogStore,
         blocks: &dyn BlockStore,
         lost: &BTreeSet<NodeId>,
-    ) -> Result<RecoveryPlan, RecoverError> {
+    ) -> Result<ForcedRecoveryPlan, RecoverError> {
         let group = self.group;
         // A refusal leaves the log unchanged.
         let found = self.look(load(log, group)?)?;
@@ -148,18 +149,19 @@ impl StoppedMember<'_> {
         let held = self.look(load(log, group)?)?;
         held.check(self, log).map_err(RecoverError::Restore)?;
         let plan = held.remnant(self).plan(lost)?;
-        if let RecoveryPlan::Append(succession) = &plan {
+        if let ForcedRecoveryPlan::Append(succession) = &plan {
             algorithm::append(log, group, succession.as_ref().clone()).map_err(RecoverError::Append)?;
         }
         Ok(plan)
     }
 
-    fn look(&self, log: LogState) -> Result<StoredState, SurveyError> {
+    fn look(&self, log: LogState) -> Result<StoredState, DiskInspectionError> {
         let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
         if log.anchor.position == Position::ZERO && log.anchor.chain != genesis {
-            return Err(SurveyError::ForeignLog);
+            return Err(DiskInspectionError::ForeignLog);
         }
-        let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
+        let catalog =
+            Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(DiskInspectionError::Catalog)?;
         Ok(StoredState {
             applied: Anchor { position: catalog.state().position, chain: catalog.state().chain },
             membership: catalog.membership().cloned().unwrap_or_else(|| (LogIndex::ZERO, self.genesis.clone())),

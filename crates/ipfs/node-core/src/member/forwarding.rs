@@ -4,7 +4,7 @@ use blockraft_catalog::AnyOutcome;
 use blockraft_driver::forwarding::forward_result_of;
 use blockraft_driver::proposal::{CommittedProposal, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;
-use blockraft_types::frames::node::{ForwardResult, NotProposed};
+use blockraft_types::frames::node::{ForwardResult, ProposalRejection};
 use blockraft_types::{NodeId, Position, Role};
 
 use crate::member::write_machine::{CommandOutcome, CompletedWrite};
@@ -22,7 +22,7 @@ pub enum BatchOutcome {
     /// The batch is in no log and never will be.
     NotProposed {
         /// The reason.
-        reason: NotProposed,
+        reason: ProposalRejection,
         /// The leader, as far as the refusing node knows.
         leader: Option<NodeId>,
     },
@@ -37,7 +37,7 @@ impl BatchOutcome {
     /// The outcome of a batch that wasn't sent, because no leader is known or reachable.
     #[must_use]
     pub const fn unsent(leader: Option<NodeId>) -> Self {
-        Self::NotProposed { reason: NotProposed::NotLeader, leader }
+        Self::NotProposed { reason: ProposalRejection::NotLeader, leader }
     }
 
     /// Checks whether a node in this role can propose a forwarded batch.

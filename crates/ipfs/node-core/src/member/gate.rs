@@ -8,34 +8,36 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, VouchedBlock};
-use blockraft_core::{LogPoint, ProposalTicket, Snapshot};
-use blockraft_driver::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
+use blockraft_core::{PositionWithDigest, ProposalTicket, Snapshot};
+use blockraft_driver::gate::{
+    AppendGate, AppendGateUpdates, GateRefusal, HeldAppendRecheck, LogEvent, ProposalAdmissionDecision,
+};
 use blockraft_types::{Entry, LogIndex, Position};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
-use crate::member::decoded::{DecodedBodies, DecodedBody};
-use crate::member::inline_pending::InlinePending;
+use crate::member::decoded::{DecodedEntryBody, DecodedEntryCache};
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::payloads::effect::ProposalRefusal;
 use crate::payloads::payload::{BlockDescriptor, EntryBlocks};
-use crate::payloads::{Exchange, ExchangeEffect, ExchangeInput, SnapshotManifest};
+use crate::payloads::{ExchangeEffect, ExchangeInput, PayloadExchange, SnapshotManifest};
 
 /// The implementation of the driver's gate by the data plane.
 ///
 /// `P` is the data plane's handle for a block.
 #[derive(Debug)]
-pub struct NodeGate<P = BlockPayload> {
-    exchange: Exchange<P>,
-    inline: Arc<InlinePending>,
+pub struct DataPlaneAppendGate<P = BlockPayload> {
+    exchange: PayloadExchange<P>,
+    inline: Arc<PendingInlineBlocks>,
     effects: mpsc::UnboundedSender<ExchangeEffect<P>>,
     status: watch::Sender<crate::payloads::ExchangeStatus>,
     /// Entries in the log that aren't known to be durable: the data plane needs positions, but the driver reports
     /// indexes.
     unpersisted: VecDeque<Position>,
     /// Changes that arose outside of `handle` and `tick`; the next call returns them.
-    pending: GateChanges,
+    pending: AppendGateUpdates,
     /// The last entry whose results the data plane has received. The apply thread notifies the driver through a
     /// separate and possibly faster channel.
     told: LogIndex,
@@ -48,21 +50,21 @@ pub struct NodeGate<P = BlockPayload> {
     holds_inlined: bool,
     /// Whether an event has reported that the current snapshot doesn't fit in the store.
     is_too_small: bool,
-    bodies: Arc<DecodedBodies>,
+    bodies: Arc<DecodedEntryCache>,
 }
 
-impl<P: MemberPayload> NodeGate<P> {
+impl<P: MemberPayload> DataPlaneAppendGate<P> {
     /// The gate of a data plane that has replayed the log and knows the results up to `applied`.
     pub(crate) fn new(
-        exchange: Exchange<P>,
+        exchange: PayloadExchange<P>,
         applied: LogIndex,
-        inline: Arc<InlinePending>,
+        inline: Arc<PendingInlineBlocks>,
         effects: mpsc::UnboundedSender<ExchangeEffect<P>>,
         status: watch::Sender<crate::payloads::ExchangeStatus>,
-        bodies: Arc<DecodedBodies>,
+        bodies: Arc<DecodedEntryCache>,
     ) -> Self {
         let unpersisted = VecDeque::new();
-        let pending = GateChanges::default();
+        let pending = AppendGateUpdates::default();
         Self {
             exchange,
             inline,
@@ -91,7 +93,7 @@ impl<P: MemberPayload> NodeGate<P> {
         &mut self,
         events: impl IntoIterator<Item = ExchangeInput<P>>,
         mut perform: impl FnMut(ExchangeEffect<P>),
-    ) -> GateChanges {
+    ) -> AppendGateUpdates {
         for event in events {
             self.note(&event);
             self.exchange.step(event);
@@ -100,9 +102,9 @@ impl<P: MemberPayload> NodeGate<P> {
         core::mem::take(&mut self.pending)
     }
 
-    /// Calls the data plane, for [evictions](Exchange::begin_eviction) and other calls without an [`ExchangeInput`]. The
+    /// Calls the data plane, for [evictions](PayloadExchange::begin_eviction) and other calls without an [`ExchangeInput`]. The
     /// effects go to the channel.
-    pub fn call<T>(&mut self, call: impl FnOnce(&mut Exchange<P>) -> T) -> T {
+    pub fn call<T>(&mut self, call: impl FnOnce(&mut PayloadExchange<P>) -> T) -> T {
         let result = call(&mut self.exchange);
         self.drain();
         result
@@ -128,10 +130,14 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 
     /// Forwards the effects of the data plane, and keeps the changes for the driver.
-    fn drain_to(exchange: &mut Exchange<P>, pending: &mut GateChanges, mut perform: impl FnMut(ExchangeEffect<P>)) {
+    fn drain_to(
+        exchange: &mut PayloadExchange<P>,
+        pending: &mut AppendGateUpdates,
+        mut perform: impl FnMut(ExchangeEffect<P>),
+    ) {
         for effect in exchange.drain_effects() {
             match effect {
-                ExchangeEffect::GateMoved => pending.held = HeldChange::Recheck,
+                ExchangeEffect::GateMoved => pending.held = HeldAppendRecheck::Recheck,
                 ExchangeEffect::ProposalReady { ticket } => pending.released.push(ProposalTicket(ticket.0)),
                 ExchangeEffect::ProposalRefused { ticket, reason } => {
                     pending.refused.push((ProposalTicket(ticket.0), refusal(reason)));
@@ -170,7 +176,7 @@ impl<P: MemberPayload> NodeGate<P> {
         }
         self.is_too_small = unfit.is_some();
         if self.holds_inlined && !self.lacks_space_for_inline() {
-            self.pending.held = HeldChange::Recheck;
+            self.pending.held = HeldAppendRecheck::Recheck;
         }
     }
 
@@ -198,7 +204,7 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 }
 
-impl<P: MemberPayload> AppendGate for NodeGate<P> {
+impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
     type Event = ExchangeInput<P>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
@@ -215,43 +221,49 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         admitted
     }
 
-    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> ProposalAdmissionDecision {
         let body = self.bodies.decode(body);
         if body.requests().is_none() {
-            return Admission::Refuse(GateRefusal::Never("the log entry's body is not a valid command batch"));
+            return ProposalAdmissionDecision::Refuse(GateRefusal::Never(
+                "the log entry's body is not a valid command batch",
+            ));
         }
         if !body.is_true() {
-            return Admission::Refuse(GateRefusal::Never("an inlined block doesn't match its multihash"));
+            return ProposalAdmissionDecision::Refuse(GateRefusal::Never(
+                "an inlined block doesn't match its multihash",
+            ));
         }
         // Every member has to store the blocks of committed entries. Deletes free space.
         if self.exchange.is_full() && body.has_inlined() {
             if self.awaits_notices() && self.exchange.peers_have_space() {
-                return Admission::Refuse(GateRefusal::Later(
+                return ProposalAdmissionDecision::Refuse(GateRefusal::Later(
                     "the block store is full, and another member may take over",
                 ));
             }
-            return Admission::Refuse(GateRefusal::NoSpace);
+            return ProposalAdmissionDecision::Refuse(GateRefusal::NoSpace);
         }
         let names: Vec<BlockDescriptor> = body.beside().collect();
-        let admission = self.exchange.reserve_proposal(crate::payloads::ProposalTicket(ticket.0), &names, None);
+        let admission = self.exchange.reserve_proposal(crate::payloads::PendingProposalId(ticket.0), &names, None);
         self.drain();
         match admission {
-            crate::payloads::ProposalAdmission::Enter => Admission::Enter,
-            crate::payloads::ProposalAdmission::Wait => {
+            crate::payloads::ProposalAdmissionDecision::Enter => ProposalAdmissionDecision::Enter,
+            crate::payloads::ProposalAdmissionDecision::Wait => {
                 self.want_inlined(&names);
-                Admission::Wait
+                ProposalAdmissionDecision::Wait
             }
-            crate::payloads::ProposalAdmission::Refuse(reason) => Admission::Refuse(refusal(reason)),
+            crate::payloads::ProposalAdmissionDecision::Refuse(reason) => {
+                ProposalAdmissionDecision::Refuse(refusal(reason))
+            }
         }
     }
 
-    fn handle(&mut self, event: Self::Event) -> GateChanges {
+    fn handle(&mut self, event: Self::Event) -> AppendGateUpdates {
         self.note(&event);
         self.step(event);
         core::mem::take(&mut self.pending)
     }
 
-    fn tick(&mut self) -> GateChanges {
+    fn tick(&mut self) -> AppendGateUpdates {
         self.step(ExchangeInput::Tick);
         self.ticks += 1;
         self.monitor_capacity();
@@ -282,7 +294,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             }
             LogEvent::Compacted { through } => self.step(ExchangeInput::Compacted { through }),
             LogEvent::ProposalAccepted { ticket, .. } | LogEvent::ProposalRefused { ticket } => {
-                self.step(ExchangeInput::ProposalClosed { ticket: crate::payloads::ProposalTicket(ticket.0) });
+                self.step(ExchangeInput::ProposalClosed { ticket: crate::payloads::PendingProposalId(ticket.0) });
             }
             LogEvent::Leader { term, leader } => self.step(ExchangeInput::Leader { term, leader }),
             LogEvent::Membership(membership) => self.step(ExchangeInput::Membership { membership: membership.clone() }),
@@ -338,7 +350,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     }
 }
 
-impl<P> Drop for NodeGate<P> {
+impl<P> Drop for DataPlaneAppendGate<P> {
     /// The loop ends, and no more blocks are stored. The driver is about to wait for the apply thread, which must
     /// therefore not wait for the store.
     fn drop(&mut self) {
@@ -348,7 +360,7 @@ impl<P> Drop for NodeGate<P> {
 
 /// The blocks that an entry needs in the block store; `None` if an inlined block doesn't match its name, and the entry
 /// must not enter.
-fn needed(entry: &Entry, body: &DecodedBody) -> Option<EntryBlocks> {
+fn needed(entry: &Entry, body: &DecodedEntryBody) -> Option<EntryBlocks> {
     if !body.is_true() {
         error!(position = %entry.head.position, "refused_false_inline");
         return None;
@@ -358,7 +370,7 @@ fn needed(entry: &Entry, body: &DecodedBody) -> Option<EntryBlocks> {
 
 fn snapshot_of(manifest: SnapshotManifest) -> Snapshot {
     let SnapshotManifest { position, chain, membership, membership_index, .. } = manifest;
-    Snapshot { point: LogPoint { position, chain }, membership, membership_index }
+    Snapshot { point: PositionWithDigest { position, chain }, membership, membership_index }
 }
 
 fn refusal(reason: ProposalRefusal) -> GateRefusal {

@@ -7,12 +7,12 @@ use blockraft_types::{ImportId, LogIndex};
 
 /// The open imports, each with the entry that last renewed it and the time when that renewal was first seen.
 #[derive(Debug, Default)]
-pub struct ImportWatch {
+pub struct ImportRenewalTracker {
     seen: BTreeMap<ImportId, (LogIndex, Duration)>,
     looked: Duration,
 }
 
-impl ImportWatch {
+impl ImportRenewalTracker {
     /// Returns the open imports that were not renewed for `lease`.
     ///
     /// `open` lists all open imports, each with the last entry that renewed it. `now` is a monotonic clock of this
@@ -59,7 +59,7 @@ mod tests {
     fn who_is_kept_is_never_due_and_who_is_not_is_after_the_whole_lease() {
         let import = ImportId { opened: LogIndex(3), number: 0 };
         let lease = Duration::from_secs(10);
-        let mut watch = ImportWatch::default();
+        let mut watch = ImportRenewalTracker::default();
         let mut look = |seconds, last_kept| watch.look(Duration::from_secs(seconds), lease, [(import, last_kept)]);
         for second in 100..109 {
             assert_eq!(look(second, LogIndex(3)), []);
@@ -75,7 +75,7 @@ mod tests {
     fn who_did_not_look_for_long_calls_nobody_abandoned() {
         let import = ImportId { opened: LogIndex(3), number: 0 };
         let lease = Duration::from_secs(10);
-        let mut watch = ImportWatch::default();
+        let mut watch = ImportRenewalTracker::default();
         let mut look = |seconds| watch.look(Duration::from_secs(seconds), lease, [(import, LogIndex(3))]);
         assert_eq!((look(100), look(105), look(111)), (vec![], vec![], vec![]));
         assert_eq!((look(116), look(120)), (vec![], vec![]));
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn who_is_gone_is_forgotten() {
-        let mut watch = ImportWatch::default();
+        let mut watch = ImportRenewalTracker::default();
         watch.look(
             Duration::ZERO,
             Duration::from_secs(1),

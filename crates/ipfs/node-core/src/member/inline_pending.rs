@@ -17,15 +17,15 @@ use tokio::sync::Notify;
 
 /// The blocks, shared by the apply thread, the readers and the tasks that store them.
 #[derive(Debug)]
-pub struct InlinePending {
-    state: Mutex<PendingState>,
+pub struct PendingInlineBlocks {
+    state: Mutex<PendingInlineState>,
     space_freed: Condvar,
     wanted: Notify,
     bytes_max: usize,
 }
 
 #[derive(Debug, Default)]
-struct PendingState {
+struct PendingInlineState {
     /// Keeps the blocks of one entry adjacent in memory, which reduces CPU cache misses.
     blocks: IndexMap<Multihash, PendingBlock, RandomState>,
     bytes: usize,
@@ -45,7 +45,7 @@ struct PendingBlock {
     is_wanted: bool,
 }
 
-impl InlinePending {
+impl PendingInlineBlocks {
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { state: Mutex::default(), space_freed: Condvar::new(), wanted: Notify::new(), bytes_max }
     }
@@ -160,13 +160,13 @@ impl InlinePending {
         self.space_freed.notify_all();
     }
 
-    fn lock(&self) -> MutexGuard<'_, PendingState> {
+    fn lock(&self) -> MutexGuard<'_, PendingInlineState> {
         // The map and the sum of bytes change together, in statements that can't panic.
         self.state.lock()
     }
 }
 
-impl PendingState {
+impl PendingInlineState {
     const fn has_space(&self, bytes_max: usize) -> bool {
         self.bytes <= bytes_max || self.store_full || self.closed
     }
@@ -176,13 +176,13 @@ impl PendingState {
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{Block, InlinePending, LogIndex, VouchedBlock};
+    use super::{Block, LogIndex, PendingInlineBlocks, VouchedBlock};
 
     #[test]
     fn a_vouched_block_with_another_hash_is_no_block() {
         let right = Block::hash(HashCode::Sha2_256, "right");
         for (bytes, expected) in [("right", Some(right.clone())), ("wrong", None)] {
-            let pending = InlinePending::new(0);
+            let pending = PendingInlineBlocks::new(0);
             pending.add(LogIndex(1), &VouchedBlock::under_other_checksum(*right.multihash(), bytes.into()));
             assert_eq!(pending.get(right.multihash()), expected);
         }
@@ -192,7 +192,7 @@ mod tests {
     fn a_block_is_pending_until_it_is_stored_for_each_of_its_entries() {
         let block = VouchedBlock::from(Block::hash(HashCode::Sha2_256, "twice"));
         for order in [[1, 2, 3], [3, 2, 1], [2, 1, 3]] {
-            let pending = InlinePending::new(0);
+            let pending = PendingInlineBlocks::new(0);
             [1, 2, 1, 3, 2].into_iter().for_each(|index| pending.add(LogIndex(index), &block));
             pending.stored(LogIndex(4), block.multihash());
             for index in order {

@@ -15,7 +15,7 @@ use crate::member::config::NodeConfig;
 /// Why a node with a damaged log doesn't start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum LostTailError {
+pub enum LostLogTailError {
     /// Term and vote were rolled back too: the node may have voted without knowing for whom.
     #[error(
         "node {node} has applied entry {applied}, but its log has no term after {term}: term and vote are lost, and \
@@ -49,7 +49,7 @@ pub enum LostTailError {
 /// Changes neither.
 ///
 /// # Errors
-/// A [`LostTailError`] if the node may not continue, or the error of opening the catalog.
+/// A [`LostLogTailError`] if the node may not continue, or the error of opening the catalog.
 pub fn check(config: &NodeConfig, table: Arc<dyn Table>, log: &LogState) -> Result<(), Cause> {
     let NodeConfig { identity, group, genesis, .. } = config;
     let genesis_chain = ChainDigest::genesis(identity.cluster, *group, genesis);
@@ -63,12 +63,12 @@ pub(crate) fn examine(
     log: &LogState,
     catalog: &Catalog<Arc<dyn Table>>,
     genesis: &Membership,
-) -> Result<(), LostTailError> {
+) -> Result<(), LostLogTailError> {
     let term = log.hard_state.term;
     let applied = catalog.state().position;
     // An applied entry implies that its term was durable before. Only the installation of a snapshot is an exception.
     if term < applied.term && !catalog.is_installed() {
-        return Err(LostTailError::TermLost { node, term, applied });
+        return Err(LostLogTailError::TermLost { node, term, applied });
     }
     let Some(lost) = log.lost_tail else { return Ok(()) };
     // The loss was accepted when the node left its term. A log that is refilled from the first entry passes through old
@@ -83,7 +83,7 @@ pub(crate) fn examine(
     if others_can_elect(membership, node) {
         Ok(())
     } else {
-        Err(LostTailError::NoQuorum { node, lost: lost.index, left: log.last.position })
+        Err(LostLogTailError::NoQuorum { node, lost: lost.index, left: log.last.position })
     }
 }
 

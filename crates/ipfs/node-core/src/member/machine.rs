@@ -5,35 +5,35 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::applied::PayloadChange;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, AppliedEntry, Catalog, CatalogFlusher, Command, OpenImports, Outcome, RecordedOutcome,
-    Request, Sessions, StepLimits, Table,
+    AnyCommand, AnyOutcome, AppliedEntry, Catalog, CatalogFlusher, Command, OpenImports, Outcome, PinStepLimits,
+    RecordedOutcome, Request, Sessions, Table,
 };
-use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
+use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, SnapshotInstallError, StateMachine};
 use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
 
-use crate::member::applied_feed::AppliedFeed;
-use crate::member::decoded::{DecodedBodies, DecodedBody};
-use crate::member::inline_pending::InlinePending;
+use crate::member::applied_feed::AppliedEntrySender;
+use crate::member::decoded::{DecodedEntryBody, DecodedEntryCache};
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::payloads::ExchangeInput;
 
 /// The catalog, owned by the driver.
 ///
 /// [`apply`](StateMachine::apply) waits while too many inlined blocks are on their way to the block store. A caller
-/// with a single thread checks [`InlinePending::has_space`] first.
+/// with a single thread checks [`PendingInlineBlocks::has_space`] first.
 #[derive(Debug)]
 pub struct CatalogMachine<P = BlockPayload> {
     catalog: Catalog<Arc<dyn Table>>,
     flusher: CatalogFlusher<Arc<dyn Table>>,
-    inline: Arc<InlinePending>,
-    feed: Arc<AppliedFeed<P>>,
-    bodies: Arc<DecodedBodies>,
-    observer: Option<Arc<dyn MachineObserver<P>>>,
+    inline: Arc<PendingInlineBlocks>,
+    feed: Arc<AppliedEntrySender<P>>,
+    bodies: Arc<DecodedEntryCache>,
+    observer: Option<Arc<dyn StateMachineObserver<P>>>,
 }
 
 /// Lets a simulator check each change of a state machine, before any client learns of it.
-pub trait MachineObserver<P>: core::fmt::Debug + Send + Sync {
+pub trait StateMachineObserver<P>: core::fmt::Debug + Send + Sync {
     /// Called after `machine` has applied `entries`.
     fn applied(&self, machine: &CatalogMachine<P>, entries: &[Entry], outputs: &[Vec<AnyOutcome>]);
 
@@ -44,9 +44,9 @@ pub trait MachineObserver<P>: core::fmt::Debug + Send + Sync {
 impl<P> CatalogMachine<P> {
     pub(crate) fn new(
         catalog: Catalog<Arc<dyn Table>>,
-        inline: Arc<InlinePending>,
-        feed: Arc<AppliedFeed<P>>,
-        bodies: Arc<DecodedBodies>,
+        inline: Arc<PendingInlineBlocks>,
+        feed: Arc<AppliedEntrySender<P>>,
+        bodies: Arc<DecodedEntryCache>,
     ) -> Self {
         let flusher = catalog.flusher();
         Self { catalog, flusher, inline, feed, bodies, observer: None }
@@ -56,7 +56,7 @@ impl<P> CatalogMachine<P> {
     ///
     /// A received body is decoded in the cache before its entry is applied.
     #[must_use]
-    pub fn bodies(&self) -> Arc<DecodedBodies> {
+    pub fn bodies(&self) -> Arc<DecodedEntryCache> {
         Arc::clone(&self.bodies)
     }
 
@@ -73,12 +73,12 @@ impl<P> CatalogMachine<P> {
     }
 
     /// As [`Catalog::limit_steps`], for simulations: all members need the same limits from the first entry on.
-    pub fn limit_steps(&mut self, limits: StepLimits) {
+    pub fn limit_steps(&mut self, limits: PinStepLimits) {
         self.catalog.limit_steps(limits);
     }
 
     /// Reports every later change to `observer`.
-    pub fn observe(&mut self, observer: Arc<dyn MachineObserver<P>>) {
+    pub fn observe(&mut self, observer: Arc<dyn StateMachineObserver<P>>) {
         self.observer = Some(observer);
     }
 
@@ -88,7 +88,7 @@ impl<P> CatalogMachine<P> {
     }
 
     /// Inlined blocks become readable before their rows: a reader that sees the row must find the bytes.
-    fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<DecodedBody>]) {
+    fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<DecodedEntryBody>]) {
         self.inline.wait_for_space();
         for (entry, body) in entries.iter().zip(bodies) {
             for block in body.inlined() {
@@ -106,7 +106,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Vec<AnyOutcome>>, ApplyError> {
-        let bodies: Vec<Arc<DecodedBody>> = entries.iter().map(|entry| self.bodies.take(entry)).collect();
+        let bodies: Vec<Arc<DecodedEntryBody>> = entries.iter().map(|entry| self.bodies.take(entry)).collect();
         self.hold_inlined(entries, &bodies);
         let catalog = &mut self.catalog;
         let applied = self.feed.in_order(|| {
@@ -126,9 +126,9 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
         Ok(outputs)
     }
 
-    fn install(&mut self, anchor: Anchor) -> Result<(), InstallError> {
+    fn install(&mut self, anchor: Anchor) -> Result<(), SnapshotInstallError> {
         let installed = self.catalog.install(anchor.position, anchor.chain);
-        installed.map_err(|source| InstallError { index: anchor.position.index, source: Box::new(source) })?;
+        installed.map_err(|source| SnapshotInstallError { index: anchor.position.index, source: Box::new(source) })?;
         self.observer.iter().for_each(|observer| observer.installed(self));
         Ok(())
     }
@@ -149,7 +149,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 }
 
 /// The results of an applied entry for the data plane: its inlined blocks, the visible blocks, and the deleted blocks.
-fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedBody) -> Vec<ExchangeInput<P>> {
+fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedEntryBody) -> Vec<ExchangeInput<P>> {
     let index = applied.position.index;
     let mut created: Vec<Multihash> = Vec::new();
     let mut deleted: Vec<Multihash> = Vec::new();

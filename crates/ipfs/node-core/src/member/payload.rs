@@ -1,6 +1,6 @@
 //! The data plane's handle for a block.
 
-use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 
 use crate::payloads::Payload;
@@ -34,9 +34,9 @@ impl From<Block> for BlockPayload {
 }
 
 impl TryFrom<VouchedBlock> for BlockPayload {
-    type Error = VerifyError;
+    type Error = BlockVerifyError;
 
-    fn try_from(block: VouchedBlock) -> Result<Self, VerifyError> {
+    fn try_from(block: VouchedBlock) -> Result<Self, BlockVerifyError> {
         block.verify().map(Self)
     }
 }

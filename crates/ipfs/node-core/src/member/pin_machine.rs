@@ -28,7 +28,7 @@ pub enum PinStep {
 /// The result of the steps of a pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum PinFillOutcome {
+pub enum GradualPinStepsOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// The attempt ran out of time before the pin was complete.
@@ -77,11 +77,15 @@ impl PinMachine {
 
     /// Reports the result of filling the pin.
     #[must_use]
-    pub fn filled(&self, pin: PinId, filled: PinFillOutcome) -> PinStep {
+    pub fn filled(&self, pin: PinId, filled: GradualPinStepsOutcome) -> PinStep {
         match filled {
-            PinFillOutcome::Complete => PinStep::Respond(PinAttemptOutcome::Pinned { already: self.was_pinned }),
-            PinFillOutcome::Partial | PinFillOutcome::Gone => PinStep::Respond(PinAttemptOutcome::Again),
-            PinFillOutcome::Failed => {
+            GradualPinStepsOutcome::Complete => {
+                PinStep::Respond(PinAttemptOutcome::Pinned { already: self.was_pinned })
+            }
+            GradualPinStepsOutcome::Partial | GradualPinStepsOutcome::Gone => {
+                PinStep::Respond(PinAttemptOutcome::Again)
+            }
+            GradualPinStepsOutcome::Failed => {
                 let notes = self.notes.clone();
                 PinStep::Abandon(pin, DagCommand::Request(RequestCommand::AbandonPin { pin, notes }))
             }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AsOf, BlockRecord, CatalogReader, RowError, Table};
+use blockraft_catalog::{BlockRecord, CatalogReader, ReadRowError, Table, ValueAtLogPosition};
 use blockraft_types::{LogIndex, Position};
 
 use crate::member::consistency::Consistency;
@@ -20,13 +20,13 @@ use crate::member::freshness::{FreshnessProof, MonotonicTime, ReadFreshness};
 pub struct ReadMachine {
     multihash: Multihash,
     consistency: Consistency,
-    want: ReadScope,
+    want: BlockReadScope,
     state: ReadStage,
 }
 
 /// The requested part of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadScope {
+pub enum BlockReadScope {
     /// Whether the block is present, and its row.
     Row,
     /// The bytes as well.
@@ -50,7 +50,7 @@ pub enum ReadStep {
         length: u32,
     },
     /// The read is finished.
-    Respond(AsOf<Option<FoundBlock>>),
+    Respond(ValueAtLogPosition<Option<FoundBlock>>),
 }
 
 /// A present block.
@@ -78,14 +78,14 @@ enum ReadStage {
     /// The row was not looked up yet, or must be looked up again.
     Coming,
     /// The row was found; the copy is being read or repaired.
-    Reading(AsOf<BlockRecord>, ReadBasis),
+    Reading(ValueAtLogPosition<BlockRecord>, ReadFreshnessBasis),
     /// The copy was read, but the proof of freshness has expired: the row must be confirmed.
     Doubting(Block),
 }
 
 /// Why the result of a catalog lookup is recent enough to be returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReadBasis {
+pub(crate) enum ReadFreshnessBasis {
     /// The look-up satisfies the requested consistency at any later time.
     Sufficient,
     /// A proof of freshness, taken before the look-up. The proof must still be valid when the response is returned.
@@ -95,7 +95,7 @@ pub(crate) enum ReadBasis {
 impl ReadMachine {
     /// Creates a read. Call [begin](Self::begin) next.
     #[must_use]
-    pub const fn new(multihash: Multihash, consistency: Consistency, want: ReadScope) -> Self {
+    pub const fn new(multihash: Multihash, consistency: Consistency, want: BlockReadScope) -> Self {
         Self { multihash, consistency, want, state: ReadStage::Coming }
     }
 
@@ -109,19 +109,19 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn begin(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+    pub fn begin(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
         self.state = ReadStage::Coming;
         match self.consistency {
             Consistency::Linearizable => Ok(ReadStep::CatchUp { at_least: LogIndex::ZERO }),
             Consistency::Local => {
                 let seen = self.look(replica_view)?;
-                Ok(self.seen(seen, ReadBasis::Sufficient))
+                Ok(self.seen(seen, ReadFreshnessBasis::Sufficient))
             }
             Consistency::Confirmed { at_least } => {
                 if let Some(proof) = fresh(at_least, replica_view) {
                     let seen = self.look(replica_view)?;
                     if seen.value.is_some() {
-                        return Ok(self.seen(seen, ReadBasis::Freshness(proof)));
+                        return Ok(self.seen(seen, ReadFreshnessBasis::Freshness(proof)));
                     }
                 }
                 // Absence is reported only after a read index that is younger than the request.
@@ -134,14 +134,14 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn on_caught_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+    pub fn on_caught_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
         let seen = self.look(replica_view)?;
         match core::mem::replace(&mut self.state, ReadStage::Coming) {
             ReadStage::Doubting(block) => {
                 let found = seen.value.map(|row| FoundBlock { row, block: Some(block) });
-                Ok(ReadStep::Respond(AsOf { position: seen.position, value: found }))
+                Ok(ReadStep::Respond(ValueAtLogPosition { position: seen.position, value: found }))
             }
-            ReadStage::Coming | ReadStage::Reading(..) => Ok(self.seen(seen, ReadBasis::Sufficient)),
+            ReadStage::Coming | ReadStage::Reading(..) => Ok(self.seen(seen, ReadFreshnessBasis::Sufficient)),
         }
     }
 
@@ -149,8 +149,8 @@ impl ReadMachine {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn copied(&mut self, copy: Option<Block>, replica_view: ReplicaView<'_>) -> Result<ReadStep, RowError> {
-        let ReadStage::Reading(AsOf { position, value: row }, basis) = self.state else {
+    pub fn copied(&mut self, copy: Option<Block>, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
+        let ReadStage::Reading(ValueAtLogPosition { position, value: row }, basis) = self.state else {
             return self.begin(replica_view);
         };
         let Some(block) = copy else {
@@ -161,11 +161,14 @@ impl ReadMachine {
             };
         };
         let still_hold = match basis {
-            ReadBasis::Sufficient => true,
-            ReadBasis::Freshness(proof) => replica_view.freshness.holds(proof, replica_view.now),
+            ReadFreshnessBasis::Sufficient => true,
+            ReadFreshnessBasis::Freshness(proof) => replica_view.freshness.holds(proof, replica_view.now),
         };
         if still_hold {
-            return Ok(ReadStep::Respond(AsOf { position, value: Some(FoundBlock { row, block: Some(block) }) }));
+            return Ok(ReadStep::Respond(ValueAtLogPosition {
+                position,
+                value: Some(FoundBlock { row, block: Some(block) }),
+            }));
         }
         // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
         // again.
@@ -173,20 +176,21 @@ impl ReadMachine {
         Ok(ReadStep::CatchUp { at_least: LogIndex::ZERO })
     }
 
-    fn seen(&mut self, seen: AsOf<Option<BlockRecord>>, basis: ReadBasis) -> ReadStep {
-        let AsOf { position, value } = seen;
+    fn seen(&mut self, seen: ValueAtLogPosition<Option<BlockRecord>>, basis: ReadFreshnessBasis) -> ReadStep {
+        let ValueAtLogPosition { position, value } = seen;
         match (value, self.want) {
-            (Some(row), ReadScope::Bytes) => {
-                self.state = ReadStage::Reading(AsOf { position, value: row }, basis);
+            (Some(row), BlockReadScope::Bytes) => {
+                self.state = ReadStage::Reading(ValueAtLogPosition { position, value: row }, basis);
                 ReadStep::Copy
             }
-            (row, ReadScope::Row | ReadScope::Bytes) => {
-                ReadStep::Respond(AsOf { position, value: row.map(|row| FoundBlock { row, block: None }) })
-            }
+            (row, BlockReadScope::Row | BlockReadScope::Bytes) => ReadStep::Respond(ValueAtLogPosition {
+                position,
+                value: row.map(|row| FoundBlock { row, block: None }),
+            }),
         }
     }
 
-    fn look(&self, replica_view: ReplicaView<'_>) -> Result<AsOf<Option<BlockRecord>>, RowError> {
+    fn look(&self, replica_view: ReplicaView<'_>) -> Result<ValueAtLogPosition<Option<BlockRecord>>, ReadRowError> {
         replica_view.rows.visible(&self.multihash)
     }
 }

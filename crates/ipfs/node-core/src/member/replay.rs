@@ -11,17 +11,17 @@ use blockraft_catalog::{CatalogReader, Table};
 use blockraft_log::{LogReader, LogState, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 
-use crate::member::decoded::DecodedBody;
-use crate::member::inline_pending::InlinePending;
+use crate::member::decoded::DecodedEntryBody;
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::payload::MemberPayload;
 use crate::payloads::payload::BlockDescriptor;
-use crate::payloads::{Exchange, ExchangeInput};
+use crate::payloads::{ExchangeInput, PayloadExchange};
 
 /// The source and the receivers of a replay.
 #[derive(Debug)]
 pub(crate) struct ReplayContext<'a, P> {
-    pub(crate) exchange: &'a mut Exchange<P>,
-    pub(crate) inline: &'a InlinePending,
+    pub(crate) exchange: &'a mut PayloadExchange<P>,
+    pub(crate) inline: &'a PendingInlineBlocks,
     pub(crate) log: InlinedBlockSource<'a>,
 }
 
@@ -67,7 +67,7 @@ impl<P: MemberPayload> ReplayContext<'_, P> {
     ) -> Result<ReplayResults, ReadError> {
         let Self { exchange, inline, log } = self;
         let mut found = ReplayResults { beside: Vec::new(), sizes: Vec::new() };
-        let hold = |exchange: &mut Exchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
+        let hold = |exchange: &mut PayloadExchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
             for (index, block) in unstored {
                 inline.add(index, &block);
                 // Replayed blocks are hashed already.
@@ -79,7 +79,7 @@ impl<P: MemberPayload> ReplayContext<'_, P> {
         hold(exchange, rescued);
         let mut next = state.anchor.position.index.next();
         while let Some(entries) = log.piece(next, state)? {
-            let bodies: Vec<DecodedBody> = entries.iter().map(DecodedBody::of).collect();
+            let bodies: Vec<DecodedEntryBody> = entries.iter().map(DecodedEntryBody::of).collect();
             for (entry, body) in entries.iter().zip(&bodies) {
                 exchange.step(ExchangeInput::Replayed { position: entry.head.position, names: body.named().collect() });
                 let index = entry.head.position.index;
@@ -108,7 +108,7 @@ impl InlinedBlockSource<'_> {
         let mut found = Vec::new();
         let mut next = state.anchor.position.index.next();
         while let Some(entries) = self.piece(next, state)? {
-            let bodies: Vec<DecodedBody> = entries.iter().map(DecodedBody::of).collect();
+            let bodies: Vec<DecodedEntryBody> = entries.iter().map(DecodedEntryBody::of).collect();
             found.extend(self.without_copy(inlined(&entries, &bodies, applied)).await);
             let Some(end) = entries.last().map(|entry| entry.head.position.index) else { break };
             next = end.next();
@@ -139,7 +139,7 @@ impl InlinedBlockSource<'_> {
 }
 
 /// The inlined blocks of applied entries.
-fn inlined(entries: &[Entry], bodies: &[DecodedBody], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
+fn inlined(entries: &[Entry], bodies: &[DecodedEntryBody], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
     let indexes = entries.iter().map(|entry| entry.head.position.index);
     let applied = indexes.zip(bodies).filter(|(index, _)| *index <= applied);
     applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()

@@ -6,7 +6,7 @@ use core::fmt::Display;
 use blockraft_blocks::Cid;
 use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::{
-    KeyRecord, PART_BYTES, PARTS, RUNS_MAX, SETTINGS, StoredChunk, VALUE_BYTES_MAX, cid_of, reuse,
+    PART_BYTES, PARTS, RUNS_MAX, SETTINGS, SettingChunkId, SettingHeadRecord, VALUE_BYTES_MAX, cid_of, reuse,
 };
 use blockraft_types::LogIndex;
 use futures::{TryStreamExt, stream};
@@ -62,7 +62,7 @@ pub struct SettingValue {
     /// The head record, if the key has one.
     pub record: Option<Cid>,
     /// The head that claims a new generation and keeps the value.
-    pub claim: KeyRecord,
+    pub claim: SettingHeadRecord,
     /// The texts of the runs that were read; `None` if the head or a run is unreadable.
     pub texts: Option<Vec<String>>,
 }
@@ -104,14 +104,14 @@ pub async fn write<S: SettingsStore>(
     let SettingValue { record, claim, texts } = found;
     move_head(store, key, record, &claim).await?;
     let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
-    let run = StoredChunk { generation: claim.claimed, bytes: rest.len() };
+    let run = SettingChunkId { generation: claim.claimed, bytes: rest.len() };
     let mut parts = Vec::new();
     for (number, part) in rest.as_bytes().chunks(PART_BYTES).enumerate() {
         parts.push(SettingChange { name: run.part_name(key, number), expected: None, target: Some(cid_of(&part)) });
     }
     change_parts(store, key, parts).await?;
     let runs = claim.value.iter().flatten().copied().take(kept).chain([run]).collect();
-    move_head(store, key, Some(cid_of(&claim)), &KeyRecord { claimed: claim.claimed, value: Some(runs) }).await
+    move_head(store, key, Some(cid_of(&claim)), &SettingHeadRecord { claimed: claim.claimed, value: Some(runs) }).await
 }
 
 /// Removes the value. Returns whether the key had one.
@@ -121,22 +121,22 @@ pub async fn write<S: SettingsStore>(
 pub async fn unset<S: SettingsStore>(store: &S, key: &str) -> Result<bool, SettingsError<S::Error>> {
     let SettingValue { record, claim, .. } = read_head(store, key).await?;
     if record.is_some() {
-        move_head(store, key, record, &KeyRecord { claimed: claim.claimed, value: None }).await?;
+        move_head(store, key, record, &SettingHeadRecord { claimed: claim.claimed, value: None }).await?;
     }
     Ok(claim.value.is_some())
 }
 
 async fn read_head<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue, SettingsError<S::Error>> {
     let Some((target, set)) = store.get(format!("{SETTINGS}{key}")).await.map_err(SettingsError::Store)? else {
-        return Ok(SettingValue { record: None, claim: KeyRecord::default(), texts: Some(Vec::new()) });
+        return Ok(SettingValue { record: None, claim: SettingHeadRecord::default(), texts: Some(Vec::new()) });
     };
-    let fits = |runs: &[StoredChunk]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
+    let fits = |runs: &[SettingChunkId]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
     let head = ReferenceTarget(target.clone())
-        .record::<KeyRecord>()
+        .record::<SettingHeadRecord>()
         .ok()
         .filter(|head| head.value.as_deref().is_none_or(fits));
     let texts = head.is_some().then(Vec::new);
-    let claim = KeyRecord { claimed: set.0, value: head.and_then(|head| head.value) };
+    let claim = SettingHeadRecord { claimed: set.0, value: head.and_then(|head| head.value) };
     Ok(SettingValue { record: Some(target), claim, texts })
 }
 
@@ -144,7 +144,7 @@ async fn move_head<S: SettingsStore>(
     store: &S,
     key: &str,
     expected: Option<Cid>,
-    head: &KeyRecord,
+    head: &SettingHeadRecord,
 ) -> Result<(), SettingsError<S::Error>> {
     let change = SettingChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
     let has_moved = store.change(change).await.map_err(SettingsError::Store)?;
@@ -157,10 +157,10 @@ async fn move_head<S: SettingsStore>(
 
 async fn remove_old_parts<S: SettingsStore>(store: &S, key: &str) -> Result<(), SettingsError<S::Error>> {
     let record = read_head(store, key).await?.record;
-    let Some(head) = record.and_then(|record| ReferenceTarget(record).record::<KeyRecord>().ok()) else {
+    let Some(head) = record.and_then(|record| ReferenceTarget(record).record::<SettingHeadRecord>().ok()) else {
         return Ok(());
     };
-    let end = StoredChunk { generation: head.claimed, bytes: 0 }.prefix(key);
+    let end = SettingChunkId { generation: head.claimed, bytes: 0 }.prefix(key);
     let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
     let mut removals = Vec::new();
     for (name, part) in store.list_others(format!("{PARTS}{key}/"), &named).await.map_err(SettingsError::Store)? {

@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::tiering::{is_left_in_bucket, without_location};
 use blockraft_catalog::{
-    BlockRecord, CatalogExport, Clients, ExportPage, ExportRow, RowError, SnapshotBlockRefs, SnapshotImportError,
-    SnapshotImporter, SnapshotManifest as CatalogManifest, Table,
+    BlockRecord, CatalogExport, Clients, ReadRowError, SnapshotBlockRefs, SnapshotExportPage, SnapshotExportRow,
+    SnapshotImportError, SnapshotImporter, SnapshotManifest as CatalogManifest, Table,
 };
 use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
 use blockraft_types::{LogIndex, Membership};
@@ -15,34 +15,40 @@ use bytes::Bytes;
 use thiserror::Error;
 use tracing::warn;
 
-use crate::member::chunk_extras::ChunkExtras;
+use crate::member::chunk_extras::SnapshotChunkExtras;
 use crate::member::marker_row::{is_marker, names_marker};
 use crate::payloads::{
-    BlockDescriptor, ExchangeInput, ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest,
+    BlockDescriptor, ChunkContinuation, ExchangeInput, ManifestRow, SnapshotChunk, SnapshotManifest,
+    SnapshotSealOutcome,
 };
 
 /// The first rows of `page` that fit into a chunk.
 ///
 /// `page` begins after `after`.
 #[must_use]
-pub(crate) fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> SnapshotChunk {
+pub(crate) fn chunk_of(after: Option<Multihash>, page: SnapshotExportPage, payload_bytes_max: u64) -> SnapshotChunk {
     let mut payload_bytes = 0_u64;
     let found = page.rows.len();
-    let fits = |row: &ExportRow| {
+    let fits = |row: &SnapshotExportRow| {
         let has_space = payload_bytes < payload_bytes_max;
         payload_bytes += if is_left_in_bucket(&row.block_refs) { 0 } else { u64::from(row.row.length) };
         has_space
     };
     let rows: Vec<ManifestRow> = page.rows.into_iter().take_while(fits).map(manifest_row).collect();
     let is_last = page.next.is_none() && rows.len() == found;
-    SnapshotChunk { after, rows, rest: if is_last { MoreRows::Nothing } else { MoreRows::More }, clients: Bytes::new() }
+    SnapshotChunk {
+        after,
+        rows,
+        rest: if is_last { ChunkContinuation::Nothing } else { ChunkContinuation::More },
+        clients: Bytes::new(),
+    }
 }
 
 /// The encoded sessions and imports of clients, which travel with the last chunk.
 ///
 /// # Errors
 /// The table is damaged or can't be read.
-pub(crate) fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, RowError> {
+pub(crate) fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, ReadRowError> {
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
 }
 
@@ -85,11 +91,11 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk
     }
     // No block rows follow the first marker row.
     if !chunk.after.is_some_and(names_marker) {
-        let rows: Vec<ExportRow> = block_rows(chunk).map(export_row).collect();
-        importer.put(&rows, chunk.rest == MoreRows::Nothing || chunk.rows.last().is_some_and(is_marker))?;
+        let rows: Vec<SnapshotExportRow> = block_rows(chunk).map(export_row).collect();
+        importer.put(&rows, chunk.rest == ChunkContinuation::Nothing || chunk.rows.last().is_some_and(is_marker))?;
     }
-    let ChunkExtras { clients, records } =
-        ChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
+    let SnapshotChunkExtras { clients, records } =
+        SnapshotChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
     if !records.is_empty() {
         match importer.put_pins(&records) {
             // A peer sent wrong records. The snapshot can't be sealed any more, and the data plane asks for another.
@@ -113,10 +119,10 @@ fn seal<P>(
     let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
     let membership = (membership_index > LogIndex::ZERO).then_some((membership_index, membership));
     let outcome = match importer.seal(&CatalogManifest { state, membership }) {
-        Ok(()) => SealOutcome::Whole,
+        Ok(()) => SnapshotSealOutcome::Whole,
         Err(error @ (SnapshotImportError::Totals { .. } | SnapshotImportError::PinTotals)) => {
             warn!(error = &error as &dyn std::error::Error, "refused_snapshot");
-            SealOutcome::Broken
+            SnapshotSealOutcome::Broken
         }
         Err(error) => return Err(error),
     };
@@ -134,13 +140,13 @@ pub fn manifest_of(manifest: &CatalogManifest, genesis: &Membership) -> Snapshot
     SnapshotManifest { position, chain, blocks, bytes, membership, membership_index }
 }
 
-fn manifest_row(ExportRow { multihash, row, block_refs }: ExportRow) -> ManifestRow {
+fn manifest_row(SnapshotExportRow { multihash, row, block_refs }: SnapshotExportRow) -> ManifestRow {
     ManifestRow { named: BlockDescriptor { name: multihash, length: row.length }, created: row.created, block_refs }
 }
 
-fn export_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> ExportRow {
+fn export_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> SnapshotExportRow {
     let row = BlockRecord { length: named.length, created: *created };
-    ExportRow { multihash: named.name, row, block_refs: block_refs.clone() }
+    SnapshotExportRow { multihash: named.name, row, block_refs: block_refs.clone() }
 }
 
 /// Converts a row for sending.
@@ -152,7 +158,7 @@ pub fn sent_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> Sna
 /// Why received bytes aren't a valid chunk.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum ChunkError {
+pub enum SnapshotChunkError {
     /// The rows can't be read.
     #[error("reading the catalog records of a snapshot chunk")]
     Rows(#[from] DecodeRowsError),
@@ -165,9 +171,13 @@ pub enum ChunkError {
 ///
 /// # Errors
 /// The bytes are not a valid chunk.
-pub fn received_chunk(after: Option<Multihash>, rest: MoreRows, body: &Bytes) -> Result<SnapshotChunk, ChunkError> {
+pub fn received_chunk(
+    after: Option<Multihash>,
+    rest: ChunkContinuation,
+    body: &Bytes,
+) -> Result<SnapshotChunk, SnapshotChunkError> {
     let (rows, clients) = decode_rows(body)?;
-    ChunkExtras::decode(&clients)?;
+    SnapshotChunkExtras::decode(&clients)?;
     let chunk = SnapshotChunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
     for row in block_rows(&chunk) {
         Some(without_location(&row.block_refs)?)

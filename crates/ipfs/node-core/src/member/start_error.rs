@@ -1,7 +1,7 @@
 //! The errors that keep a node from starting.
 
 use blockraft_catalog::catalog::OpenError;
-use blockraft_driver::ReconcileError;
+use blockraft_driver::LogStateAlignmentError;
 use blockraft_driver::driver::StartError as DriverStartError;
 use blockraft_driver::log_thread::StartLogError;
 use blockraft_driver::rollback_check::RolledBack;
@@ -9,7 +9,7 @@ use blockraft_log::{CreateGroupError, LoadError, ReadError};
 use blockraft_types::{ChainDigest, GroupId, LogIndex, NodeId};
 use thiserror::Error;
 
-use crate::member::lost_tail::LostTailError;
+use crate::member::lost_tail::LostLogTailError;
 use crate::payloads::config::ConfigError;
 
 /// Why a node didn't start.
@@ -41,7 +41,7 @@ pub enum StartError {
     BehindItsPast(#[from] RolledBack),
     /// The log has lost its tail, and the node can't recover.
     #[error(transparent)]
-    LostTail(#[from] LostTailError),
+    LostTail(#[from] LostLogTailError),
     /// Two settings of the data plane contradict each other.
     #[error("the data plane's settings are inconsistent")]
     ExchangeConfig(#[source] ConfigError),
@@ -85,7 +85,7 @@ pub enum StartError {
     Catalog(#[source] OpenError),
     /// The installation of a snapshot, interrupted by a crash, couldn't be finished.
     #[error("resetting the log to the catalog's last applied entry")]
-    Reconcile(#[source] ReconcileError),
+    Reconcile(#[source] LogStateAlignmentError),
     /// The log's threads couldn't be started.
     #[error("starting the log's threads")]
     LogThread(#[source] StartLogError),

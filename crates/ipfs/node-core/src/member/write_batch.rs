@@ -6,7 +6,7 @@
 //! the puts of its blocks. Bucket commands are batched separately because they pass checks that stop other writes, and
 //! so is [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
 
-use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
+use blockraft_catalog::batch::{BatchBuilder, BatchLimits, BatchPushError};
 use blockraft_catalog::{AnyCommand, Command, DagCommand, Request, RequestCommand};
 use bytes::Bytes;
 
@@ -63,7 +63,7 @@ pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> Rea
         }
         match batch.push(submission.request.clone()) {
             Ok(()) => requesters.push(submission.requester),
-            Err(PushError::Full) => {
+            Err(BatchPushError::Full) => {
                 gathered.push(submission);
                 gathered.extend(submissions);
                 break;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::error_kind::ErrorKind;
 use blockraft_blocks::limits::BlockTooLarge;
-use blockraft_catalog::{ForeignOutcome, Outcome};
+use blockraft_catalog::{MismatchedCommandOutcome, Outcome};
 use blockraft_types::NodeId;
 use thiserror::Error;
 
@@ -79,9 +79,9 @@ impl WriteError {
     }
 }
 
-impl From<ForeignOutcome> for WriteError {
+impl From<MismatchedCommandOutcome> for WriteError {
     /// The outcome belongs to another command, so the outcome of the requested command is unknown.
-    fn from(_: ForeignOutcome) -> Self {
+    fn from(_: MismatchedCommandOutcome) -> Self {
         Self::Unknown { reason: "the response contains the outcome of a different command" }
     }
 }

@@ -14,10 +14,10 @@ use blockraft_blocks::Block;
 use blockraft_catalog::batch::INLINE_BYTES_MAX;
 use blockraft_catalog::tiering::TierLocation;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Command, DagOutcome, ForeignOutcome, Outcome, PutOutcome, RecordedOutcome, Request,
-    SessionRejection,
+    AnyCommand, AnyOutcome, Command, DagOutcome, MismatchedCommandOutcome, Outcome, PutOutcome, RecordedOutcome,
+    Request, SessionRejection,
 };
-use blockraft_types::frames::node::NotProposed;
+use blockraft_types::frames::node::ProposalRejection;
 use blockraft_types::{NodeId, Position, RequestId};
 
 use crate::member::config::NodeLimits;
@@ -110,7 +110,7 @@ pub struct NodeView {
 
 /// The result of a read index for the block of a put.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ConfirmedPresence {
+pub enum BlockPresenceCheck {
     /// The block was visible at this position.
     Present(Position),
     /// The block isn't visible any more.
@@ -147,7 +147,7 @@ pub enum CommandOutcome {
     /// The command is in no log and never will be.
     NotProposed {
         /// The reason.
-        reason: NotProposed,
+        reason: ProposalRejection,
         /// The leader, as far as the refusing node knows.
         leader: Option<NodeId>,
     },
@@ -237,16 +237,16 @@ impl WriteMachine {
     }
 
     /// Reports the result of the read index for the block.
-    pub fn confirmed(&mut self, confirmed: ConfirmedPresence, view: NodeView) -> WriteStep {
+    pub fn confirmed(&mut self, confirmed: BlockPresenceCheck, view: NodeView) -> WriteStep {
         match confirmed {
-            ConfirmedPresence::Present(position) => {
+            BlockPresenceCheck::Present(position) => {
                 self.present = Some(position);
                 WriteStep::CheckCopy
             }
-            ConfirmedPresence::Absent => WriteStep::Admit,
-            ConfirmedPresence::Nothing if view.is_stopping => WriteStep::Respond(Err(WriteError::Stopping)),
+            BlockPresenceCheck::Absent => WriteStep::Admit,
+            BlockPresenceCheck::Nothing if view.is_stopping => WriteStep::Respond(Err(WriteError::Stopping)),
             // Without a quorum to confirm the block, a write would find no quorum either, and the time is up.
-            ConfirmedPresence::Nothing => WriteStep::Respond(Err(self.not_proposed(no_quorum(view), None, view))),
+            BlockPresenceCheck::Nothing => WriteStep::Respond(Err(self.not_proposed(no_quorum(view), None, view))),
         }
     }
 
@@ -316,7 +316,7 @@ impl WriteMachine {
                 }
                 Some(SessionRejection::SessionFull) => (NotProposedReason::Overloaded, None),
             },
-            CommandOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
+            CommandOutcome::NotProposed { reason: ProposalRejection::Invalid, leader } => {
                 return WriteStep::Respond(Err(self.undone(self.not_proposed(
                     NotProposedReason::Invalid,
                     leader,
@@ -324,7 +324,7 @@ impl WriteMachine {
                 ))));
             }
             // The leader is full too. Under load, waiting puts would crowd out the deletes that free space.
-            CommandOutcome::NotProposed { reason: NotProposed::DiskFull, leader }
+            CommandOutcome::NotProposed { reason: ProposalRejection::DiskFull, leader }
                 if matches!(self.bytes, PutBytes::InlinedInstead) =>
             {
                 return WriteStep::Respond(Err(self.undone(self.not_proposed(
@@ -419,7 +419,7 @@ impl WriteMachine {
             // The session returns the outcome of the first command with this request id, and this was a different
             // command.
             Some(_) => Err(WriteError::RequestIdTaken { outcome }),
-            None => Err(ForeignOutcome { outcome }.into()),
+            None => Err(MismatchedCommandOutcome { outcome }.into()),
         }
     }
 
@@ -445,15 +445,16 @@ fn no_quorum(view: NodeView) -> NotProposedReason {
     if view.leader.is_none() { NotProposedReason::NoLeader } else { NotProposedReason::NoQuorum }
 }
 
-const fn not_proposed_reason(reason: NotProposed, leader: Option<NodeId>) -> NotProposedReason {
+const fn not_proposed_reason(reason: ProposalRejection, leader: Option<NodeId>) -> NotProposedReason {
     match reason {
-        NotProposed::Overloaded => NotProposedReason::Overloaded,
-        NotProposed::DiskFull => NotProposedReason::DiskFull,
-        NotProposed::Invalid => NotProposedReason::Invalid,
-        NotProposed::NotLeader if leader.is_none() => NotProposedReason::NoLeader,
-        NotProposed::NotLeader | NotProposed::OtherTerm { .. } | NotProposed::Transferring | NotProposed::Stopping => {
-            NotProposedReason::LeaderChanging
-        }
+        ProposalRejection::Overloaded => NotProposedReason::Overloaded,
+        ProposalRejection::DiskFull => NotProposedReason::DiskFull,
+        ProposalRejection::Invalid => NotProposedReason::Invalid,
+        ProposalRejection::NotLeader if leader.is_none() => NotProposedReason::NoLeader,
+        ProposalRejection::NotLeader
+        | ProposalRejection::OtherTerm { .. }
+        | ProposalRejection::Transferring
+        | ProposalRejection::Stopping => NotProposedReason::LeaderChanging,
     }
 }
 

@@ -4,7 +4,7 @@ use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::packs::layout::FormatError;
+use crate::packs::layout::PackFormatError;
 
 /// Lists the intact blocks of a pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,13 +28,13 @@ impl Index {
     /// Reads the output of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// See [`FormatError`].
-    pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
+    /// See [`PackFormatError`].
+    pub fn decode(bytes: &[u8]) -> Result<Self, PackFormatError> {
         let intact = bytes.split_last_chunk::<32>();
         match intact.filter(|(body, digest)| Multihash::of(HashCode::Sha2_256, body).digest() == *digest) {
-            Some(([VERSION, body @ ..], _)) => postcard::from_bytes(body).map_err(|_| FormatError::Damaged),
-            Some(_) => Err(FormatError::Newer),
-            None => Err(FormatError::Damaged),
+            Some(([VERSION, body @ ..], _)) => postcard::from_bytes(body).map_err(|_| PackFormatError::Damaged),
+            Some(_) => Err(PackFormatError::Newer),
+            None => Err(PackFormatError::Damaged),
         }
     }
 }

@@ -9,7 +9,7 @@ use futures::{TryStreamExt, future};
 
 /// Why an object can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FormatError {
+pub enum PackFormatError {
     /// The bytes are wrong.
     #[error("the object in the bucket is damaged")]
     Damaged,

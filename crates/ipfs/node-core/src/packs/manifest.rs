@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::packs::chunk;
-use crate::packs::layout::{FormatError, MANIFESTS, POINTS};
+use crate::packs::layout::{MANIFESTS, POINTS, PackFormatError};
 
 /// One state of a cluster in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +52,7 @@ pub struct BackupManifest {
     /// The progress of rechecking the packs, as of this backup. Checkpoints have none, and releases up to 0.7.0 neither
     /// write nor read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recheck: Option<RecheckProgress>,
+    pub recheck: Option<PackRecheckProgress>,
     /// The layers below the chunks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     below: Vec<DumpLayer>,
@@ -62,7 +62,7 @@ pub struct BackupManifest {
 /// The progress of rechecking the stored packs. Each backup continues where the previous one stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct RecheckProgress {
+pub struct PackRecheckProgress {
     /// A sequence number: one more than that of the previous backup, independent of any clock.
     pub number: u64,
     /// When the backup began, in seconds since 1970.
@@ -71,7 +71,7 @@ pub struct RecheckProgress {
     pub next: u32,
 }
 
-impl RecheckProgress {
+impl PackRecheckProgress {
     /// A record with these fields.
     #[must_use]
     pub const fn new(number: u64, time: u64, next: u32) -> Self {
@@ -163,20 +163,22 @@ impl BackupManifest {
     /// Reads the manifest of the backup `id`.
     ///
     /// # Errors
-    /// See [`FormatError`].
-    pub fn decode(id: &str, bytes: &[u8]) -> Result<Self, FormatError> {
+    /// See [`PackFormatError`].
+    pub fn decode(id: &str, bytes: &[u8]) -> Result<Self, PackFormatError> {
         #[derive(Deserialize)]
         struct FormatHeader {
             format: u32,
         }
-        let text = text::decode(bytes).map_err(|_| FormatError::Damaged)?;
+        let text = text::decode(bytes).map_err(|_| PackFormatError::Damaged)?;
         let mut lines = text.lines();
-        let line =
-            lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(FormatError::Damaged)?;
+        let line = lines
+            .next()
+            .filter(|line| lines.next() == Some(&digest(line.as_bytes())))
+            .ok_or(PackFormatError::Damaged)?;
         if serde_json::from_str(line).is_ok_and(|FormatHeader { format }| format > LAYERED_FORMAT) {
-            return Err(FormatError::Newer);
+            return Err(PackFormatError::Newer);
         }
-        serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(FormatError::Damaged)
+        serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(PackFormatError::Damaged)
     }
 }
 

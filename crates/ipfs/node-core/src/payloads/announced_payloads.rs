@@ -9,9 +9,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{BootNonce, NodeId, RemoteTicket};
+use blockraft_types::{BootNonce, NodeId, RemoteRequestId};
 
-use crate::payloads::message::PushBegun;
+use crate::payloads::message::PayloadPushAnnouncement;
 use crate::payloads::seeded_map::{NameMap, seeded_map};
 
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct AnnouncedPayloads {
     /// For each peer, the deadline of each announced payload.
     deadlines: BTreeMap<NodeId, NameMap<u64>>,
     /// For each peer, the latest refused pushes.
-    refused: BTreeMap<NodeId, BTreeSet<RemoteTicket>>,
+    refused: BTreeMap<NodeId, BTreeSet<RemoteRequestId>>,
     /// No deadline is earlier, so that most ticks need no search.
     earliest: u64,
 }
@@ -31,8 +31,14 @@ impl AnnouncedPayloads {
     }
 
     /// Expects a push from `peer` until `deadline`, unless `announced_max` payloads are already expected from the peer.
-    pub(crate) fn announce(&mut self, push: PushBegun, peer: NodeId, deadline: u64, announced_max: usize) {
-        let PushBegun { ticket, name, .. } = push;
+    pub(crate) fn announce(
+        &mut self,
+        push: PayloadPushAnnouncement,
+        peer: NodeId,
+        deadline: u64,
+        announced_max: usize,
+    ) {
+        let PayloadPushAnnouncement { ticket, name, .. } = push;
         if self.refused.get_mut(&peer).is_some_and(|refused| refused.remove(&ticket)) {
             return;
         }
@@ -51,7 +57,7 @@ impl AnnouncedPayloads {
     }
 
     /// Remembers a refused push among the latest `refused_max` of the peer.
-    pub(crate) fn refuse(&mut self, ticket: RemoteTicket, peer: NodeId, refused_max: usize) {
+    pub(crate) fn refuse(&mut self, ticket: RemoteRequestId, peer: NodeId, refused_max: usize) {
         let refused = self.refused.entry(peer).or_default();
         refused.insert(ticket);
         if refused.len() > refused_max {

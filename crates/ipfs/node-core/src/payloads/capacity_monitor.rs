@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
 
-use crate::payloads::message::{ExchangeMessage, PushReceipt, PushVerdict, RefusalReason};
+use crate::payloads::message::{ExchangeMessage, PayloadPushReceipt, PayloadPushResult, PayloadRefusalReason};
 use crate::payloads::payload::Payload;
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::tickets::RequestIdAllocator;
 
 #[derive(Debug)]
 pub(crate) struct CapacityMonitor<P> {
@@ -35,18 +35,18 @@ impl<P: Payload> CapacityMonitor<P> {
     }
 
     /// While the store is full: begins the next probe interval if it is due, and returns the notice for the peers.
-    pub(crate) fn next_notice(&mut self, now: u64, tickets: &TicketIssuer) -> Option<ExchangeMessage> {
+    pub(crate) fn next_notice(&mut self, now: u64, tickets: &RequestIdAllocator) -> Option<ExchangeMessage> {
         if self.due.is_some_and(|due| now < due) {
             return None;
         }
         self.due = Some(now.saturating_add(self.interval));
         let ticket = tickets.remote(NOTICE_COUNTER);
         let name = Multihash::of(HashCode::Sha2_256, &[]);
-        Some(ExchangeMessage::Receipt(PushReceipt {
+        Some(ExchangeMessage::Receipt(PayloadPushReceipt {
             ticket,
             name,
             length: 0,
-            verdict: PushVerdict::Refused(RefusalReason::Full),
+            verdict: PayloadPushResult::Refused(PayloadRefusalReason::Full),
         }))
     }
 
@@ -54,7 +54,7 @@ impl<P: Payload> CapacityMonitor<P> {
     pub(crate) fn begin_probe(
         &mut self,
         refused: u32,
-        tickets: &mut TicketIssuer,
+        tickets: &mut RequestIdAllocator,
         hash: impl FnOnce(Vec<u8>) -> Option<P>,
     ) -> Option<P> {
         if self.is_probing {

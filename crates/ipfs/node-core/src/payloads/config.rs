@@ -4,7 +4,7 @@ use thiserror::Error;
 
 /// Limits and timeouts of an exchange; all times are in ticks of the node's loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExchangeConfig {
+pub struct PayloadExchangeConfig {
     /// Unacknowledged payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the
     /// peer; in that case puts queue for capacity in the lane. One push may exceed the limit. Pushes that the peer
     /// refuses or doesn't acknowledge lower the limit, down to single pushes with pauses of up to eight times
@@ -108,7 +108,7 @@ pub struct ExchangeConfig {
     pub sweep_ticks: u64,
 }
 
-/// Contradictory settings in an [`ExchangeConfig`].
+/// Contradictory settings in a [`PayloadExchangeConfig`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
@@ -123,7 +123,7 @@ pub enum ConfigError {
     },
 }
 
-impl ExchangeConfig {
+impl PayloadExchangeConfig {
     /// The defaults for a loop with a tick every `tick_milliseconds` (zero counts as one).
     #[must_use]
     pub fn for_ticks_of(tick_milliseconds: u32) -> Self {

@@ -17,32 +17,32 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, NodeId};
 use smallvec::SmallVec;
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::dissemination::placement::{BlockPlacement, StoreRequestState};
-use crate::payloads::effect::{ExchangeEffect, PutFailure, WriteSpace};
+use crate::payloads::effect::{ExchangeEffect, PutFailure, WriteSpaceAllowance};
 use crate::payloads::input::{PushOutcome, StoreFailure};
-use crate::payloads::lane::Lane;
+use crate::payloads::lane::PeerPushQueue;
 use crate::payloads::ledger::BlockLedger;
 use crate::payloads::ledger::record::{LeaseHolder, PayloadWaiter};
-use crate::payloads::message::{ExchangeMessage, PushBegun, PushVerdict};
+use crate::payloads::message::{ExchangeMessage, PayloadPushAnnouncement, PayloadPushResult};
 use crate::payloads::payload::Payload;
 use crate::payloads::seeded_map::{NameMap, SeededMap, seeded_map, shrink};
-use crate::payloads::status::LaneStatus;
+use crate::payloads::status::BulkLaneStatus;
 use crate::payloads::ticket::PutId;
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::tickets::RequestIdAllocator;
 use crate::payloads::view::ClusterView;
 use crate::payloads::write_queue::{QueuePosition, WriteQueue};
 
 #[derive(Debug)]
-pub(crate) struct Dissemination<P> {
+pub(crate) struct PayloadDisseminator<P> {
     /// A transfer per block: puts of the same block share a transfer.
     transfers: NameMap<PayloadTransfer<P>>,
     puts: SeededMap<PutId, OpenPut>,
     unwritten: WriteQueue,
-    pushes: SeededMap<u64, OpenPush>,
+    pushes: SeededMap<u64, InFlightPush>,
     /// The pushes whose bytes the lanes still hold. They can outlive their put, which ends once a quorum has the block.
     sending: SeededMap<(Multihash, NodeId), u64>,
-    lanes: BTreeMap<NodeId, Lane>,
+    lanes: BTreeMap<NodeId, PeerPushQueue>,
     bytes: u64,
     /// The part of `bytes` that the local store is writing.
     storing_bytes: u64,
@@ -56,7 +56,7 @@ struct PayloadTransfer<P> {
     placement: BlockPlacement,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
-    /// The position in `Dissemination::unwritten`.
+    /// The position in `PayloadDisseminator::unwritten`.
     queue_position: Option<QueuePosition>,
     is_local_pending: bool,
 }
@@ -76,7 +76,7 @@ enum PutStage {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct OpenPush {
+struct InFlightPush {
     to: NodeId,
     name: Multihash,
     length: u32,
@@ -97,14 +97,14 @@ enum PushStage {
 #[derive(Debug)]
 pub(crate) struct DisseminationContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) config: &'a PayloadExchangeConfig,
     pub(crate) view: &'a ClusterView,
     pub(crate) ledger: &'a mut BlockLedger<P>,
-    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) tickets: &'a mut RequestIdAllocator,
     pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
-impl<P: Payload> Dissemination<P> {
+impl<P: Payload> PayloadDisseminator<P> {
     pub(crate) fn new(boot: BootNonce) -> Self {
         Self {
             transfers: seeded_map(boot),
@@ -124,7 +124,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Whether a put of `length` bytes would be taken.
-    pub(crate) fn has_capacity(&self, length: u32, config: &ExchangeConfig) -> bool {
+    pub(crate) fn has_capacity(&self, length: u32, config: &PayloadExchangeConfig) -> bool {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
@@ -175,7 +175,7 @@ impl<P: Payload> Dissemination<P> {
         if !core::mem::replace(&mut transfer.is_local_pending, true) {
             self.storing_bytes += length;
         }
-        round.ledger.store(transfer.payload.clone(), PayloadWaiter::Put, WriteSpace::Common, round.out);
+        round.ledger.store(transfer.payload.clone(), PayloadWaiter::Put, WriteSpaceAllowance::Common, round.out);
     }
 
     /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
@@ -239,24 +239,24 @@ impl<P: Payload> Dissemination<P> {
         &mut self,
         from: NodeId,
         counter: u64,
-        (name, verdict): (Multihash, PushVerdict),
+        (name, verdict): (Multihash, PayloadPushResult),
         round: &mut DisseminationContext<'_, P>,
     ) {
-        let matches = |push: &OpenPush| push.to == from && push.name == name;
-        let Some(OpenPush { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
+        let matches = |push: &InFlightPush| push.to == from && push.name == name;
+        let Some(InFlightPush { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
         self.end_push(counter);
         let lane = self.lanes.entry(from).or_default();
         match verdict {
-            PushVerdict::Durable => lane.kept(length),
-            PushVerdict::Refused(_) => lane.wasted(length, round.now, round.config),
+            PayloadPushResult::Durable => lane.kept(length),
+            PayloadPushResult::Refused(_) => lane.wasted(length, round.now, round.config),
         }
         if let Some(transfer) = self.transfers.get_mut(&name) {
             match verdict {
-                PushVerdict::Durable => {
+                PayloadPushResult::Durable => {
                     transfer.placement.set_ask(from, StoreRequestState::Pushed { counter });
                     transfer.placement.add_holder(from);
                 }
-                PushVerdict::Refused(_) => {
+                PayloadPushResult::Refused(_) => {
                     transfer.placement.set_ask(from, StoreRequestState::Failed { at: round.now });
                 }
             }
@@ -318,7 +318,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     pub(crate) fn tick(&mut self, round: &mut DisseminationContext<'_, P>) {
-        let is_overdue = |push: &OpenPush| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
+        let is_overdue = |push: &InFlightPush| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
         for counter in sorted_keys(&self.pushes, is_overdue) {
             let Some(push) = self.pushes.get(&counter).copied() else { continue };
             // Bytes that the lane still holds keep counting against its limit; otherwise a stalled peer would cost more
@@ -402,7 +402,7 @@ impl<P: Payload> Dissemination<P> {
         self.storing_bytes
     }
 
-    pub(crate) fn lanes(&self) -> Vec<LaneStatus> {
+    pub(crate) fn lanes(&self) -> Vec<BulkLaneStatus> {
         self.lanes.iter().map(|(peer, lane)| lane.status(*peer)).collect()
     }
 
@@ -459,7 +459,7 @@ impl<P: Payload> Dissemination<P> {
     fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let is_expected = |node| match transfer.placement.ask(node) {
-            Some(StoreRequestState::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
+            Some(StoreRequestState::Pushed { .. }) => !self.lanes.get(&node).is_some_and(PeerPushQueue::is_doubtful),
             _ => node == round.view.me() && transfer.is_local_pending && !round.ledger.is_stalled(),
         };
         let expects_quorum = round.view.is_quorum(|node| transfer.placement.holds(node) || is_expected(node));
@@ -506,11 +506,12 @@ impl<P: Payload> Dissemination<P> {
         let ticket = round.tickets.remote(counter);
         transfer.placement.set_ask(to, StoreRequestState::Pushed { counter });
         self.lanes.entry(to).or_default().take(length);
-        self.pushes.insert(counter, OpenPush { to, name, length, since: round.now, stage: PushStage::Sending });
+        self.pushes.insert(counter, InFlightPush { to, name, length, since: round.now, stage: PushStage::Sending });
         self.sending.insert((name, to), counter);
-        round
-            .out
-            .push(ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(PushBegun { ticket, name, length }) });
+        round.out.push(ExchangeEffect::Send {
+            to,
+            message: ExchangeMessage::PushBegun(PayloadPushAnnouncement { ticket, name, length }),
+        });
         round.out.push(ExchangeEffect::Push { to, ticket, payload: transfer.payload.clone() });
     }
 

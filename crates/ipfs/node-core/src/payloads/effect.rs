@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, Position, RemoteRequestId};
 use thiserror::Error;
 
 use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest};
 use crate::payloads::message::ExchangeMessage;
-use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, ServeTicket};
+use crate::payloads::ticket::{CatalogQueryId, PeerReadId, PendingProposalId, PutId, SnapshotExportId};
 
 /// A request to the shell.
 ///
@@ -21,9 +21,9 @@ pub enum ExchangeEffect<P> {
         /// The block.
         payload: P,
         /// What to do with an existing copy.
-        intent: StoreIntent,
+        intent: ExistingCopyPolicy,
         /// Which part of the free space the write may use.
-        space: WriteSpace,
+        space: WriteSpaceAllowance,
     },
     /// Check for a durable copy; respond with `Statted`.
     Stat {
@@ -46,7 +46,7 @@ pub enum ExchangeEffect<P> {
     /// `RowsChecked`.
     CheckRows {
         /// Identifies the query.
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         /// The names.
         names: Vec<Multihash>,
     },
@@ -58,25 +58,25 @@ pub enum ExchangeEffect<P> {
         /// The message.
         message: ExchangeMessage,
     },
-    /// Send over the bulk lane behind a [`BulkHeader::Push`](crate::payloads::message::BulkHeader::Push); respond with
+    /// Send over the bulk lane behind a [`BulkTransferHeader::Push`](crate::payloads::message::BulkTransferHeader::Push); respond with
     /// `PushEnded`.
     Push {
         /// The peer.
         to: NodeId,
         /// The push.
-        ticket: RemoteTicket,
+        ticket: RemoteRequestId,
         /// The block.
         payload: P,
     },
     /// Read the block and send it over the bulk lane behind a
-    /// [`BulkHeader::Fetched`](crate::payloads::message::BulkHeader::Fetched); respond with `Served`.
+    /// [`BulkTransferHeader::Fetched`](crate::payloads::message::BulkTransferHeader::Fetched); respond with `Served`.
     Serve {
         /// The peer.
         to: NodeId,
         /// The read.
-        serve: ServeTicket,
+        serve: PeerReadId,
         /// The ticket of the peer's fetch.
-        ticket: RemoteTicket,
+        ticket: RemoteRequestId,
         /// The block.
         name: Multihash,
     },
@@ -84,17 +84,17 @@ pub enum ExchangeEffect<P> {
     /// Take a consistent view of the state machine's state, from now or later; respond with `ExportReady`.
     OpenExport {
         /// The snapshot.
-        export: ExportTicket,
+        export: SnapshotExportId,
     },
     /// Read rows of a snapshot and send them over the bulk lane behind a
-    /// [`BulkHeader::Chunk`](crate::payloads::message::BulkHeader::Chunk); respond with `ChunkSent`.
+    /// [`BulkTransferHeader::Chunk`](crate::payloads::message::BulkTransferHeader::Chunk); respond with `ChunkSent`.
     SendChunk {
         /// The peer.
         to: NodeId,
         /// The snapshot.
-        export: ExportTicket,
+        export: SnapshotExportId,
         /// The snapshot's ticket as known to the peer.
-        remote: RemoteTicket,
+        remote: RemoteRequestId,
         /// The last name already sent.
         after: Option<Multihash>,
         /// The maximum number of rows.
@@ -105,7 +105,7 @@ pub enum ExchangeEffect<P> {
     /// Release a snapshot.
     CloseExport {
         /// The snapshot.
-        export: ExportTicket,
+        export: SnapshotExportId,
     },
     /// Write rows beside the state machine's state; respond with `ChunkImported`. Rows without an `after` begin a new
     /// snapshot. Earlier imported rows in the same range are replaced.
@@ -154,12 +154,12 @@ pub enum ExchangeEffect<P> {
     /// All payloads of the proposal are durable on this node and leased: the proposal may enter the log.
     ProposalReady {
         /// The proposal.
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
     },
     /// The proposal must not enter the log; the proposal is closed.
     ProposalRefused {
         /// The proposal.
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
         /// The reason.
         reason: ProposalRefusal,
     },
@@ -187,7 +187,7 @@ pub enum ExchangeEffect<P> {
 
 /// What to do with an existing copy in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StoreIntent {
+pub enum ExistingCopyPolicy {
     /// Keep the copy if it is intact.
     Keep,
     /// Overwrite the copy: a read found damage.
@@ -196,7 +196,7 @@ pub enum StoreIntent {
 
 /// The space available to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WriteSpace {
+pub enum WriteSpaceAllowance {
     /// The space for puts.
     Common,
     /// The reserved space as well: an entry names the block, and no later entry can proceed until the block is stored.
@@ -205,7 +205,7 @@ pub enum WriteSpace {
 
 /// Whether a proposal may enter the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProposalAdmission {
+pub enum ProposalAdmissionDecision {
     /// All payloads are durable on this node and leased until the proposal is closed.
     Enter,
     /// `ProposalReady` or `ProposalRefused` will follow.

@@ -10,18 +10,23 @@ use blockraft_types::LogIndex;
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
 use crate::payloads::payload::Payload;
-use crate::payloads::ticket::CheckTicket;
+use crate::payloads::ticket::CatalogQueryId;
 
 #[derive(Debug, Default)]
-pub(crate) struct Eviction {
+pub(crate) struct PayloadEvictor {
     /// The ticket of the blocks that the ledger watches.
-    open: Option<CheckTicket>,
+    open: Option<CatalogQueryId>,
     /// The last log entry that blocks an eviction until it is compacted.
     wanted: LogIndex,
 }
 
-impl Eviction {
-    pub(crate) fn open<P: Payload>(&mut self, ticket: CheckTicket, names: &[Multihash], ledger: &mut BlockLedger<P>) {
+impl PayloadEvictor {
+    pub(crate) fn open<P: Payload>(
+        &mut self,
+        ticket: CatalogQueryId,
+        names: &[Multihash],
+        ledger: &mut BlockLedger<P>,
+    ) {
         self.open = Some(ticket);
         ledger.watch(names);
     }
@@ -29,7 +34,7 @@ impl Eviction {
     /// Begins at most `budget` deletions, and returns their blocks.
     pub(crate) fn close<P: Payload>(
         &mut self,
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         packed: &[(Multihash, LogIndex)],
         budget: usize,
         (ledger, out): (&mut BlockLedger<P>, &mut Vec<ExchangeEffect<P>>),

@@ -8,55 +8,59 @@ mod repairs;
 mod snapshots;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, Position, RemoteRequestId};
 
 use crate::payloads::announced_payloads::AnnouncedPayloads;
 use crate::payloads::capacity_monitor::{CapacityMonitor, NOTICE_COUNTER};
-use crate::payloads::config::{ConfigError, ExchangeConfig};
-use crate::payloads::dissemination::{self, Dissemination};
-use crate::payloads::effect::{ExchangeEffect, ProposalAdmission, ProposalRefusal, PutFailure, WriteSpace};
-use crate::payloads::eviction::Eviction;
-use crate::payloads::fetch::{self, FetchPurpose, Fetches};
-use crate::payloads::gate::{GateProgress, PayloadGate};
+use crate::payloads::config::{ConfigError, PayloadExchangeConfig};
+use crate::payloads::dissemination::{self, PayloadDisseminator};
+use crate::payloads::effect::{
+    ExchangeEffect, ProposalAdmissionDecision, ProposalRefusal, PutFailure, WriteSpaceAllowance,
+};
+use crate::payloads::eviction::PayloadEvictor;
+use crate::payloads::fetch::{self, FetchPurpose, PayloadFetcher};
+use crate::payloads::gate::{PayloadGate, PayloadGateProgress};
 use crate::payloads::identity::ProcessIdentity;
 use crate::payloads::inline::PendingInlineBodies;
 use crate::payloads::input::{ExchangeInput, StoreFailure};
 use crate::payloads::ledger::record::{LeaseHolder, PayloadWaiter};
-use crate::payloads::ledger::{BlockLedger, CompletedWait, LogEnd};
+use crate::payloads::ledger::{BlockLedger, CompletedPayloadWait, LogProtectionEnd};
 use crate::payloads::log_names::LoggedBlocks;
-use crate::payloads::message::{BulkHeader, ExchangeMessage, PushReceipt, PushVerdict, RefusalReason};
+use crate::payloads::message::{
+    BulkTransferHeader, ExchangeMessage, PayloadPushReceipt, PayloadPushResult, PayloadRefusalReason,
+};
 use crate::payloads::payload::{BlockDescriptor, EntryBlocks, Payload};
 use crate::payloads::proposal::{FinishedProposal, PendingProposals};
-use crate::payloads::reclamation::Reclamation;
-use crate::payloads::repair::OpenRepairs;
-use crate::payloads::replication_lag::LagInputs;
-use crate::payloads::serve::ServedFetches;
+use crate::payloads::reclamation::PayloadReclaimer;
+use crate::payloads::repair::PendingBlockRepairs;
+use crate::payloads::replication_lag::ReplicationLagInputs;
+use crate::payloads::serve::PeerFetchServer;
 use crate::payloads::snapshot_exports::SnapshotExports;
 use crate::payloads::snapshot_import::SnapshotImport;
-use crate::payloads::ticket::{ProposalTicket, PutId};
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::ticket::{PendingProposalId, PutId};
+use crate::payloads::tickets::RequestIdAllocator;
 use crate::payloads::view::ClusterView;
 
 /// The data plane of a node as a plain value; the documentation of the `payloads` module lists the caller's duties.
 #[derive(Debug)]
-pub struct Exchange<P> {
-    config: ExchangeConfig,
+pub struct PayloadExchange<P> {
+    config: PayloadExchangeConfig,
     now: u64,
     view: ClusterView,
-    tickets: TicketIssuer,
+    tickets: RequestIdAllocator,
     ledger: BlockLedger<P>,
     log: LoggedBlocks,
     gate: PayloadGate,
     proposals: PendingProposals,
-    dissemination: Dissemination<P>,
+    dissemination: PayloadDisseminator<P>,
     arrivals: AnnouncedPayloads,
-    pub(crate) fetches: Fetches,
-    serves: ServedFetches,
-    repairs: OpenRepairs,
+    pub(crate) fetches: PayloadFetcher,
+    serves: PeerFetchServer,
+    repairs: PendingBlockRepairs,
     capacity_monitor: CapacityMonitor<P>,
     inlines: PendingInlineBodies<P>,
-    reclamation: Reclamation,
-    eviction: Eviction,
+    reclamation: PayloadReclaimer,
+    eviction: PayloadEvictor,
     /// Decides from the block refs of a row whether a snapshot omits the row's payload.
     is_left_out: fn(&[u8]) -> bool,
     is_dispensable: fn(&[u8]) -> bool,
@@ -70,39 +74,39 @@ pub struct Exchange<P> {
     compacted: LogIndex,
     release_held: LogIndex,
     /// The leader's view of the logs, for computing replication lag; none unless this node leads.
-    lag_inputs: Option<LagInputs>,
+    lag_inputs: Option<ReplicationLagInputs>,
     length_conflicts: u64,
     /// Whether an event may have made a fetch possible.
     may_fetch: bool,
     out: Vec<ExchangeEffect<P>>,
 }
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     /// Creates an empty exchange. The caller must then report the membership, the log (`Replayed`, then
     /// `ReplayFinished`) and the connections.
     ///
     /// # Errors
     ///
     /// [`ConfigError`] if the settings contradict each other.
-    pub fn new(identity: ProcessIdentity, config: ExchangeConfig) -> Result<Self, ConfigError> {
+    pub fn new(identity: ProcessIdentity, config: PayloadExchangeConfig) -> Result<Self, ConfigError> {
         config.check()?;
         Ok(Self {
             now: 0,
             view: ClusterView::new(identity.node),
-            tickets: TicketIssuer::new(identity.incarnation, identity.boot),
+            tickets: RequestIdAllocator::new(identity.incarnation, identity.boot),
             ledger: BlockLedger::new(&config, identity.boot),
             log: LoggedBlocks::default(),
             gate: PayloadGate::default(),
             proposals: PendingProposals::default(),
-            dissemination: Dissemination::new(identity.boot),
+            dissemination: PayloadDisseminator::new(identity.boot),
             arrivals: AnnouncedPayloads::new(identity.boot),
-            fetches: Fetches::default(),
-            serves: ServedFetches::default(),
-            repairs: OpenRepairs::default(),
+            fetches: PayloadFetcher::default(),
+            serves: PeerFetchServer::default(),
+            repairs: PendingBlockRepairs::default(),
             capacity_monitor: CapacityMonitor::new(config.full_ticks),
             inlines: PendingInlineBodies::new(),
-            reclamation: Reclamation::new(),
-            eviction: Eviction::default(),
+            reclamation: PayloadReclaimer::new(),
+            eviction: PayloadEvictor::default(),
             is_left_out: |_| false,
             is_dispensable: |_| false,
             exports: SnapshotExports::default(),
@@ -177,7 +181,7 @@ impl<P: Payload> Exchange<P> {
             }
             ExchangeInput::Persisted { position } => {
                 for named in self.log.persisted(position) {
-                    self.ledger.log_lost(named.name, LogEnd::Truncated);
+                    self.ledger.log_lost(named.name, LogProtectionEnd::Truncated);
                 }
                 self.gate.persisted(position, &mut self.ledger);
                 self.import.log_is_durable(position.index);
@@ -256,35 +260,35 @@ impl<P: Payload> Exchange<P> {
     /// After `Enter`, `Wait` and `ProposalReady` the payloads stay leased until `ProposalClosed`.
     pub fn reserve_proposal(
         &mut self,
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
         names: &[BlockDescriptor],
         origin: Option<NodeId>,
-    ) -> ProposalAdmission {
+    ) -> ProposalAdmissionDecision {
         if self.ledger.is_poisoned() {
-            return ProposalAdmission::Refuse(ProposalRefusal::Poisoned);
+            return ProposalAdmissionDecision::Refuse(ProposalRefusal::Poisoned);
         }
         let conflicts =
             |named: &BlockDescriptor| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
         if names.iter().any(conflicts) {
             self.length_conflicts += 1;
-            return ProposalAdmission::Refuse(ProposalRefusal::Length);
+            return ProposalAdmissionDecision::Refuse(ProposalRefusal::Length);
         }
         if self.proposals.waiting_count() >= self.config.proposals_max || self.proposals.is_open(ticket) {
-            return ProposalAdmission::Refuse(ProposalRefusal::Full);
+            return ProposalAdmissionDecision::Refuse(ProposalRefusal::Full);
         }
         if self.is_full() && names.iter().any(|named| self.ledger.durable_length(named.name).is_none()) {
-            return ProposalAdmission::Refuse(ProposalRefusal::StoreFull);
+            return ProposalAdmissionDecision::Refuse(ProposalRefusal::StoreFull);
         }
         let deadline = self.now.saturating_add(self.config.proposal_ticks_max);
         let lacking = self.proposals.open(ticket, names, deadline, &mut self.ledger);
         if lacking.is_empty() {
-            return ProposalAdmission::Enter;
+            return ProposalAdmissionDecision::Enter;
         }
         for named in lacking {
             self.want(named, FetchPurpose::Proposal(origin));
         }
         self.process_changes();
-        ProposalAdmission::Wait
+        ProposalAdmissionDecision::Wait
     }
 
     /// Protects a block from reclamation while it is read, imported or transferred, until [released](Self::release).
@@ -313,7 +317,7 @@ impl<P: Payload> Exchange<P> {
     fn compact(&mut self) {
         let (names, through) = self.log.compact_some(self.compacted);
         for named in names {
-            self.ledger.log_lost(named.name, LogEnd::Compacted);
+            self.ledger.log_lost(named.name, LogProtectionEnd::Compacted);
         }
         self.release_held = self.ledger.compacted(through);
     }
@@ -347,7 +351,7 @@ impl<P: Payload> Exchange<P> {
     /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
         for (inline_id, payload) in self.inlines.take_failed(count) {
-            self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpace::Reserve, &mut self.out);
+            self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpaceAllowance::Reserve, &mut self.out);
         }
     }
 
@@ -408,7 +412,7 @@ impl<P: Payload> Exchange<P> {
         }
     }
 
-    fn arrived(&mut self, from: NodeId, header: BulkHeader, payload: P) {
+    fn arrived(&mut self, from: NodeId, header: BulkTransferHeader, payload: P) {
         let named = payload.named();
         self.arrivals.end(named.name, from);
         self.fetches.unpark(named.name);
@@ -419,21 +423,21 @@ impl<P: Payload> Exchange<P> {
             self.length_conflicts += 1;
         }
         match header {
-            BulkHeader::Push { ticket, .. } => {
+            BulkTransferHeader::Push { ticket, .. } => {
                 if expected.is_some() || self.frees_space(named) {
                     self.fetches.arrived(from, named.name, self.now, &self.config);
                     self.ledger.store(payload, PayloadWaiter::Receipt { to: from, ticket }, space, &mut self.out);
                 } else {
-                    self.send_receipt(from, ticket, named, PushVerdict::Refused(RefusalReason::Full));
+                    self.send_receipt(from, ticket, named, PayloadPushResult::Refused(PayloadRefusalReason::Full));
                 }
             }
             // Drop an unexpected response: it is late, or the block wasn't requested.
-            BulkHeader::Fetched { .. } if expected.is_some() => {
+            BulkTransferHeader::Fetched { .. } if expected.is_some() => {
                 self.fetches.arrived(from, named.name, self.now, &self.config);
                 self.ledger.store(payload, PayloadWaiter::Fetch, space, &mut self.out);
             }
             // Rows of a snapshot are not payloads: the shell reports them as `ChunkArrived`.
-            BulkHeader::Fetched { .. } | BulkHeader::Chunk { .. } => {}
+            BulkTransferHeader::Fetched { .. } | BulkTransferHeader::Chunk { .. } => {}
         }
     }
 
@@ -462,13 +466,13 @@ impl<P: Payload> Exchange<P> {
         self.ledger.stat(named.name, &mut self.out);
     }
 
-    fn close_proposal(&mut self, ticket: ProposalTicket) {
+    fn close_proposal(&mut self, ticket: PendingProposalId) {
         for name in self.proposals.close(ticket, &mut self.ledger) {
             self.fetches.remove_from_frontier(name, FetchPurpose::Proposal(None));
         }
     }
 
-    fn refuse_proposal(&mut self, ticket: ProposalTicket, reason: ProposalRefusal) {
+    fn refuse_proposal(&mut self, ticket: PendingProposalId, reason: ProposalRefusal) {
         if self.proposals.is_open(ticket) {
             self.close_proposal(ticket);
             self.out.push(ExchangeEffect::ProposalRefused { ticket, reason });
@@ -511,14 +515,14 @@ impl<P: Payload> Exchange<P> {
         }
     }
 
-    fn completed(&mut self, CompletedWait { named, waiter, result }: CompletedWait) {
+    fn completed(&mut self, CompletedPayloadWait { named, waiter, result }: CompletedPayloadWait) {
         match waiter {
             PayloadWaiter::Put => self.disseminate(|puts, round| puts.stored(named.name, result, round)),
             PayloadWaiter::Receipt { to, ticket } => {
                 let verdict = match result {
-                    Ok(()) => PushVerdict::Durable,
-                    Err(StoreFailure::Full) => PushVerdict::Refused(RefusalReason::Full),
-                    Err(StoreFailure::Poisoned) => PushVerdict::Refused(RefusalReason::Poisoned),
+                    Ok(()) => PayloadPushResult::Durable,
+                    Err(StoreFailure::Full) => PayloadPushResult::Refused(PayloadRefusalReason::Full),
+                    Err(StoreFailure::Poisoned) => PayloadPushResult::Refused(PayloadRefusalReason::Poisoned),
                 };
                 self.send_receipt(to, ticket, named, verdict);
             }
@@ -553,9 +557,9 @@ impl<P: Payload> Exchange<P> {
     fn durable(&mut self, named: BlockDescriptor) {
         if self.gate.lacks(named.name) {
             match self.gate.durable(named) {
-                GateProgress::FirstComplete => self.out.push(ExchangeEffect::GateMoved),
-                GateProgress::Closer => {}
-                GateProgress::Unmoved => self.length_conflicts += 1,
+                PayloadGateProgress::FirstComplete => self.out.push(ExchangeEffect::GateMoved),
+                PayloadGateProgress::Closer => {}
+                PayloadGateProgress::Unmoved => self.length_conflicts += 1,
             }
             self.fetches.remove_from_frontier(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
@@ -573,17 +577,23 @@ impl<P: Payload> Exchange<P> {
         self.importing(|import, round| import.durable(named.name, round));
     }
 
-    fn send_receipt(&mut self, to: NodeId, ticket: RemoteTicket, named: BlockDescriptor, verdict: PushVerdict) {
-        if verdict != PushVerdict::Durable {
+    fn send_receipt(
+        &mut self,
+        to: NodeId,
+        ticket: RemoteRequestId,
+        named: BlockDescriptor,
+        verdict: PayloadPushResult,
+    ) {
+        if verdict != PayloadPushResult::Durable {
             self.arrivals.refuse(ticket, to, self.config.announced_max);
         }
-        let receipt = PushReceipt { ticket, name: named.name, length: named.length, verdict };
+        let receipt = PayloadPushReceipt { ticket, name: named.name, length: named.length, verdict };
         self.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::Receipt(receipt) });
     }
 
     fn disseminate(
         &mut self,
-        act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::DisseminationContext<'_, P>),
+        act: impl FnOnce(&mut PayloadDisseminator<P>, &mut dissemination::DisseminationContext<'_, P>),
     ) {
         let mut round = dissemination::DisseminationContext {
             now: self.now,

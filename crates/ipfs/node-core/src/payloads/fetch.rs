@@ -19,13 +19,13 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::payloads::announced_payloads::AnnouncedPayloads;
-use crate::payloads::config::ExchangeConfig;
-use crate::payloads::effect::{ExchangeEffect, WriteSpace};
+use crate::payloads::config::PayloadExchangeConfig;
+use crate::payloads::effect::{ExchangeEffect, WriteSpaceAllowance};
 use crate::payloads::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};
-use crate::payloads::ledger::{BlockLedger, LocalPresence};
-use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadRequest};
+use crate::payloads::ledger::{BlockLedger, LocalBlockPresence};
+use crate::payloads::message::{ExchangeMessage, PayloadMissingReason, PayloadRequest};
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::tickets::RequestIdAllocator;
 use crate::payloads::view::ClusterView;
 
 /// Why a payload is wanted.
@@ -41,7 +41,7 @@ pub(crate) enum FetchPurpose {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Fetches {
+pub(crate) struct PayloadFetcher {
     wants: BTreeMap<Multihash, WantedPayload>,
     /// The wanted payloads that are neither being fetched nor parked.
     queues: FetchQueues,
@@ -134,7 +134,7 @@ enum FetchStage {
     },
 }
 
-impl Fetches {
+impl PayloadFetcher {
     /// Adds a purpose for the payload.
     pub(crate) fn want(&mut self, named: BlockDescriptor, purpose: FetchPurpose) {
         self.arrivals += 1;
@@ -190,13 +190,17 @@ impl Fetches {
 
     /// The space available to a received payload. Payloads for the gate may use the reserved space after a failed
     /// write.
-    pub(crate) fn space(&self, name: Multihash) -> WriteSpace {
+    pub(crate) fn space(&self, name: Multihash) -> WriteSpaceAllowance {
         let is_stuck = |want: &WantedPayload| want.gate.is_some() && want.found_no_space;
-        if self.wants.get(&name).is_some_and(is_stuck) { WriteSpace::Reserve } else { WriteSpace::Common }
+        if self.wants.get(&name).is_some_and(is_stuck) {
+            WriteSpaceAllowance::Reserve
+        } else {
+            WriteSpaceAllowance::Common
+        }
     }
 
     /// Records a wanted payload, received by fetch or by push and now being written.
-    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &ExchangeConfig) {
+    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &PayloadExchangeConfig) {
         self.heard.insert(from, now);
         let Some(want) = self.wants.get_mut(&name) else { return };
         match want.stage {
@@ -212,10 +216,10 @@ impl Fetches {
 
     /// Handles the end of a store operation on the block. After a write the credit is returned; a failed write is
     /// retried after a pause.
-    pub(crate) fn written(&mut self, name: Multihash, presence: LocalPresence, retry_at: u64) {
+    pub(crate) fn written(&mut self, name: Multihash, presence: LocalBlockPresence, retry_at: u64) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let FetchStage::Storing { pool } = want.stage else { return };
-        if presence == LocalPresence::Durable {
+        if presence == LocalBlockPresence::Durable {
             self.credit(pool).paused_until = None;
         } else {
             let may_try_reserve = pool == FetchPool::Gate && !want.found_no_space;
@@ -232,15 +236,22 @@ impl Fetches {
     }
 
     /// Handles a peer's refusal to deliver the payload.
-    pub(crate) fn missing(&mut self, from: NodeId, counter: u64, name: Multihash, reason: MissingReason, now: u64) {
+    pub(crate) fn missing(
+        &mut self,
+        from: NodeId,
+        counter: u64,
+        name: Multihash,
+        reason: PayloadMissingReason,
+        now: u64,
+    ) {
         if let Some(want) = self.wants.get_mut(&name)
             && let FetchStage::Asked { counter: current, to, pool, .. } = want.stage
             && current == counter
             && to == from
         {
             match reason {
-                MissingReason::Absent | MissingReason::Damaged => drop(want.absent.insert(from)),
-                MissingReason::Busy => self.window(pool).overrun(now),
+                PayloadMissingReason::Absent | PayloadMissingReason::Damaged => drop(want.absent.insert(from)),
+                PayloadMissingReason::Busy => self.window(pool).overrun(now),
             }
             self.give_up(name);
         }
@@ -267,7 +278,7 @@ impl Fetches {
     }
 
     /// Gives up fetches from peers that took too long.
-    pub(crate) fn tick(&mut self, now: u64, config: &ExchangeConfig) {
+    pub(crate) fn tick(&mut self, now: u64, config: &PayloadExchangeConfig) {
         self.reviews_parked = true;
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
@@ -435,15 +446,15 @@ impl Fetches {
     }
 }
 
-/// The context of [`Fetches::pump`].
+/// The context of [`PayloadFetcher::pump`].
 #[derive(Debug)]
 pub(crate) struct FetchContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) config: &'a PayloadExchangeConfig,
     pub(crate) view: &'a ClusterView,
     pub(crate) ledger: &'a BlockLedger<P>,
     pub(crate) arrivals: &'a AnnouncedPayloads,
-    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) tickets: &'a mut RequestIdAllocator,
     pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
@@ -480,7 +491,7 @@ impl WantedPayload {
     /// push is on its way.
     fn must_wait<P: Payload>(&self, name: Multihash, round: &FetchContext<'_, P>) -> bool {
         round.now < self.retry_at
-            || round.ledger.presence(name) != LocalPresence::Absent
+            || round.ledger.presence(name) != LocalBlockPresence::Absent
             || round.arrivals.is_arriving(name)
     }
 

@@ -3,7 +3,7 @@
 //! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a slow link that many fetches
 //! would time out, and be served twice.
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 
 /// The window of each pool of fetches.
 #[derive(Debug)]
@@ -41,7 +41,12 @@ impl FetchWindow {
     }
 
     /// Records the response to one of `in_flight` fetches.
-    pub(crate) fn record_response(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
+    pub(crate) fn record_response(
+        &mut self,
+        in_flight: usize,
+        (asked_at, now): (u64, u64),
+        config: &PayloadExchangeConfig,
+    ) {
         let waited = now.saturating_sub(asked_at);
         let timeout = config.fetch_ticks_max;
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);

@@ -29,7 +29,7 @@ pub(crate) struct PayloadGate {
 
 /// The changes that result from checking the waiting entries again.
 #[derive(Debug, Default)]
-pub(crate) struct AdmissionChanges {
+pub(crate) struct EntryAdmissionChanges {
     /// Payloads wanted from now on, with the index of the waiting entry; lowest index first.
     pub(crate) wanted: Vec<(BlockDescriptor, LogIndex)>,
     /// Payloads not wanted any more.
@@ -45,8 +45,8 @@ impl PayloadGate {
         entries: &[EntryBlocks],
         names_max: usize,
         ledger: &mut BlockLedger<P>,
-    ) -> (usize, AdmissionChanges) {
-        let mut held = AdmissionChanges::default();
+    ) -> (usize, EntryAdmissionChanges) {
+        let mut held = EntryAdmissionChanges::default();
         let durable =
             |named: &BlockDescriptor, ledger: &BlockLedger<P>| ledger.durable_length(named.name) == Some(named.length);
         let prefix = entries.iter().take_while(|entry| entry.names.iter().all(|named| durable(named, ledger))).count();
@@ -87,14 +87,14 @@ impl PayloadGate {
     }
 
     /// Records a durable payload, and tells whether the first waiting entry may be complete now.
-    pub(crate) fn durable(&mut self, named: BlockDescriptor) -> GateProgress {
+    pub(crate) fn durable(&mut self, named: BlockDescriptor) -> PayloadGateProgress {
         match self.lacking.get(&named.name).copied() {
             Some((index, length)) if length == named.length => {
                 self.lacking.remove(&named.name);
                 self.first_lacks -= usize::from(Some(index) == self.waiting_for());
-                if self.first_lacks == 0 { GateProgress::FirstComplete } else { GateProgress::Closer }
+                if self.first_lacks == 0 { PayloadGateProgress::FirstComplete } else { PayloadGateProgress::Closer }
             }
-            Some(_) | None => GateProgress::Unmoved,
+            Some(_) | None => PayloadGateProgress::Unmoved,
         }
     }
 
@@ -156,7 +156,7 @@ impl PayloadGate {
 
 /// The effect of a durable payload on the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum GateProgress {
+pub(crate) enum PayloadGateProgress {
     /// No entry was waiting for the payload.
     Unmoved,
     /// One missing payload fewer.

@@ -10,7 +10,7 @@ use crate::payloads::payload::Payload;
 
 #[derive(Debug)]
 pub(crate) struct PendingInlineBodies<P> {
-    pending: BTreeMap<LogIndex, EntryBodies<P>>,
+    pending: BTreeMap<LogIndex, EntryInlineBodies<P>>,
     /// Bodies whose write failed for lack of space.
     failed: BTreeSet<InlineBodyId>,
     bytes: u64,
@@ -26,7 +26,7 @@ pub(crate) struct InlineBodyId {
 
 /// The bodies of an entry, in the order of their reports; `None` once durable.
 #[derive(Debug)]
-struct EntryBodies<P> {
+struct EntryInlineBodies<P> {
     payloads: Vec<Option<P>>,
     left: usize,
 }
@@ -45,7 +45,7 @@ impl<P: Payload> PendingInlineBodies<P> {
 
     pub(crate) fn add(&mut self, index: LogIndex, payload: P) -> InlineBodyId {
         self.bytes += u64::from(payload.length());
-        let bodies = self.pending.entry(index).or_insert(EntryBodies { payloads: Vec::new(), left: 0 });
+        let bodies = self.pending.entry(index).or_insert(EntryInlineBodies { payloads: Vec::new(), left: 0 });
         bodies.payloads.push(Some(payload));
         bodies.left += 1;
         InlineBodyId { index, number: bodies.payloads.len() - 1 }

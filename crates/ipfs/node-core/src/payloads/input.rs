@@ -1,13 +1,13 @@
 //! Events reported to an exchange.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
+use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteRequestId, Term};
 
-use crate::payloads::manifest::{SealOutcome, SnapshotChunk, SnapshotManifest};
-use crate::payloads::message::{BulkHeader, ExchangeMessage};
+use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, SnapshotSealOutcome};
+use crate::payloads::message::{BulkTransferHeader, ExchangeMessage};
 use crate::payloads::payload::BlockDescriptor;
-use crate::payloads::replication_lag::LagInputs;
-use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, ServeTicket};
+use crate::payloads::replication_lag::ReplicationLagInputs;
+use crate::payloads::ticket::{CatalogQueryId, PeerReadId, PendingProposalId, PutId, SnapshotExportId};
 
 /// An event.
 ///
@@ -21,7 +21,7 @@ pub enum ExchangeInput<P> {
     /// Reported now and then.
     Measured {
         /// The leader's view.
-        lag_inputs: Option<LagInputs>,
+        lag_inputs: Option<ReplicationLagInputs>,
     },
 
     /// A client sent a payload to this node.
@@ -41,7 +41,7 @@ pub enum ExchangeInput<P> {
     /// wait.
     ProposalClosed {
         /// The proposal.
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
     },
     /// A read found a missing or damaged copy of a *visible* block, confirmed by a second look at the block's row.
     Repair {
@@ -63,7 +63,7 @@ pub enum ExchangeInput<P> {
         /// The sender.
         from: NodeId,
         /// The header sent before the payload.
-        header: BulkHeader,
+        header: BulkTransferHeader,
         /// The verified block.
         payload: P,
     },
@@ -72,16 +72,16 @@ pub enum ExchangeInput<P> {
         /// The peer.
         to: NodeId,
         /// The push.
-        ticket: RemoteTicket,
+        ticket: RemoteRequestId,
         /// The result on the sender's side.
         outcome: PushOutcome,
     },
     /// A read for a peer has ended.
     Served {
         /// The read.
-        ticket: ServeTicket,
+        ticket: PeerReadId,
         /// The result.
-        outcome: ServeOutcome,
+        outcome: PeerReadOutcome,
     },
     /// The transport has a connection to the peer.
     PeerConnected {
@@ -126,7 +126,7 @@ pub enum ExchangeInput<P> {
     /// response are reported first, as [`ExchangeInput::Applied`].
     RowsChecked {
         /// Identifies the query.
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         /// The names without a row.
         absent: Vec<Multihash>,
     },
@@ -203,21 +203,21 @@ pub enum ExchangeInput<P> {
     /// The response to `OpenExport`.
     ExportReady {
         /// The snapshot.
-        export: ExportTicket,
+        export: SnapshotExportId,
         /// The manifest of the snapshot; none if the state can't be exported.
         manifest: Option<SnapshotManifest>,
     },
     /// The lane has finished a chunk, whether or not the chunk arrived.
     ChunkSent {
         /// The snapshot.
-        export: ExportTicket,
+        export: SnapshotExportId,
     },
     /// Rows of a snapshot arrived over the bulk lane; the shell has verified their digest.
     ChunkArrived {
         /// The sender.
         from: NodeId,
         /// The snapshot's ticket at the sender.
-        export: RemoteTicket,
+        export: RemoteRequestId,
         /// The rows.
         chunk: SnapshotChunk,
     },
@@ -226,7 +226,7 @@ pub enum ExchangeInput<P> {
     /// The import is durable, or doesn't match its manifest.
     ImportSealed {
         /// The result.
-        outcome: SealOutcome,
+        outcome: SnapshotSealOutcome,
     },
     /// The data beside the state is deleted.
     ImportCleared,
@@ -275,7 +275,7 @@ pub enum PushOutcome {
 
 /// How a read for a peer ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ServeOutcome {
+pub enum PeerReadOutcome {
     /// The bulk lane took the payload. If the lane loses the payload, the peer's fetch times out.
     Sent,
     /// The store doesn't have the block.

@@ -9,11 +9,11 @@ use std::collections::VecDeque;
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
-use crate::payloads::config::ExchangeConfig;
-use crate::payloads::status::LaneStatus;
+use crate::payloads::config::PayloadExchangeConfig;
+use crate::payloads::status::BulkLaneStatus;
 
 #[derive(Debug, Default)]
-pub(crate) struct Lane {
+pub(crate) struct PeerPushQueue {
     bytes: u64,
     pushes: usize,
     /// Blocks that may need this peer for their quorum, in the order of their puts.
@@ -37,9 +37,9 @@ struct PushBackoff {
     until: u64,
 }
 
-impl Lane {
+impl PeerPushQueue {
     /// Whether a push of `length` bytes may start. Outside of a pause, an empty lane accepts a payload of any size.
-    pub(crate) const fn has_capacity(&self, length: u32, now: u64, config: &ExchangeConfig) -> bool {
+    pub(crate) const fn has_capacity(&self, length: u32, now: u64, config: &PayloadExchangeConfig) -> bool {
         let width = config.lane_bytes_max - self.backoff.narrowed_bytes;
         self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
     }
@@ -50,7 +50,7 @@ impl Lane {
     }
 
     /// Records a push that the peer refused, or didn't acknowledge in time.
-    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &ExchangeConfig) {
+    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &PayloadExchangeConfig) {
         let backoff = &mut self.backoff;
         backoff.is_doubtful = true;
         backoff.narrowed_bytes = backoff.narrowed_bytes.saturating_add(length.into()).min(config.lane_bytes_max);
@@ -94,8 +94,8 @@ impl Lane {
         self.skipped_bytes += length as u64;
     }
 
-    pub(crate) fn status(&self, peer: NodeId) -> LaneStatus {
-        LaneStatus {
+    pub(crate) fn status(&self, peer: NodeId) -> BulkLaneStatus {
+        BulkLaneStatus {
             peer,
             bytes: self.bytes,
             pushes: self.pushes,

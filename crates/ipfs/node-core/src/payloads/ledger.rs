@@ -18,12 +18,12 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, LogIndex};
 
 use crate::payloads::capacity::StoreCapacity;
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::cursor_map::CursorMap;
-use crate::payloads::effect::{ExchangeEffect, StoreIntent, WriteSpace};
+use crate::payloads::effect::{ExchangeEffect, ExistingCopyPolicy, WriteSpaceAllowance};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::ledger::record::{
-    CatalogVisibility, GraceState, LeaseHolder, LedgerRecord, PayloadWaiter, StorageState, count,
+    CatalogVisibility, GracePeriodState, LeaseHolder, LedgerRecord, PayloadWaiter, StorageState, count,
 };
 use crate::payloads::ledger::schedule::{ReclaimDeadline, ReclaimSchedule};
 use crate::payloads::ledger::staging::{StagedLocation, StagingBudget, StagingCharge};
@@ -32,7 +32,7 @@ use crate::payloads::status::LeaseCounts;
 
 /// Whether a block is available on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LocalPresence {
+pub(crate) enum LocalBlockPresence {
     /// The store must be asked.
     Unknown,
     /// An operation is in progress; its end is reported.
@@ -43,7 +43,7 @@ pub(crate) enum LocalPresence {
 
 /// A finished wait.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CompletedWait {
+pub(crate) struct CompletedPayloadWait {
     pub(crate) named: BlockDescriptor,
     pub(crate) waiter: PayloadWaiter,
     pub(crate) result: Result<(), StoreFailure>,
@@ -62,7 +62,7 @@ pub(crate) struct BlockLedger<P> {
     held_blocks: usize,
     watched: BTreeSet<Multihash>,
     compacted: LogIndex,
-    completed: VecDeque<CompletedWait>,
+    completed: VecDeque<CompletedPayloadWait>,
     changed: VecDeque<Multihash>,
     leases: LeaseCounts,
     staging: StagingBudget,
@@ -83,7 +83,7 @@ pub(crate) struct BlockLedger<P> {
 }
 
 impl<P: Payload> BlockLedger<P> {
-    pub(crate) fn new(config: &ExchangeConfig, boot: BootNonce) -> Self {
+    pub(crate) fn new(config: &PayloadExchangeConfig, boot: BootNonce) -> Self {
         Self {
             records: CursorMap::new(boot),
             due: ReclaimSchedule::default(),
@@ -124,12 +124,14 @@ impl<P: Payload> BlockLedger<P> {
         }
     }
 
-    pub(crate) fn presence(&self, name: Multihash) -> LocalPresence {
+    pub(crate) fn presence(&self, name: Multihash) -> LocalBlockPresence {
         match self.records.get(&name).map(|record| record.state) {
-            None | Some(StorageState::Unknown) => LocalPresence::Unknown,
-            Some(StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming) => LocalPresence::Busy,
-            Some(StorageState::Durable) => LocalPresence::Durable,
-            Some(StorageState::Absent | StorageState::Damaged) => LocalPresence::Absent,
+            None | Some(StorageState::Unknown) => LocalBlockPresence::Unknown,
+            Some(StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming) => {
+                LocalBlockPresence::Busy
+            }
+            Some(StorageState::Durable) => LocalBlockPresence::Durable,
+            Some(StorageState::Absent | StorageState::Damaged) => LocalBlockPresence::Absent,
         }
     }
 
@@ -148,7 +150,10 @@ impl<P: Payload> BlockLedger<P> {
 
     /// The length of the durable copy.
     pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
-        self.records.get(&name).filter(|_| self.presence(name) == LocalPresence::Durable).map(|record| record.length)
+        self.records
+            .get(&name)
+            .filter(|_| self.presence(name) == LocalBlockPresence::Durable)
+            .map(|record| record.length)
     }
 
     /// Leases the block, so that a reclamation can't start. The block may be absent.
@@ -174,12 +179,12 @@ impl<P: Payload> BlockLedger<P> {
         &mut self,
         payload: P,
         waiter: PayloadWaiter,
-        space: WriteSpace,
+        space: WriteSpaceAllowance,
         out: &mut Vec<ExchangeEffect<P>>,
     ) {
         let named = payload.named();
         if self.poisoned {
-            self.completed.push_back(CompletedWait { named, waiter, result: Err(StoreFailure::Poisoned) });
+            self.completed.push_back(CompletedPayloadWait { named, waiter, result: Err(StoreFailure::Poisoned) });
             return;
         }
         let now = self.now;
@@ -188,11 +193,11 @@ impl<P: Payload> BlockLedger<P> {
         if record.row != CatalogVisibility::Visible {
             record.staged_since = Some(now);
         }
-        record.grace = GraceState::Granted;
+        record.grace = GracePeriodState::Granted;
         record.check = None;
         match record.state {
             StorageState::Durable if now < record.trusted_until => {
-                self.completed.push_back(CompletedWait { named, waiter, result: Ok(()) });
+                self.completed.push_back(CompletedPayloadWait { named, waiter, result: Ok(()) });
             }
             // An older copy may have rotted. The store keeps the copy only if intact.
             StorageState::Durable | StorageState::Unknown | StorageState::Absent | StorageState::Damaged => {
@@ -208,7 +213,7 @@ impl<P: Payload> BlockLedger<P> {
             StorageState::Storing(..) => record.waiters.push(waiter),
             StorageState::Statting | StorageState::Reclaiming => {
                 record.waiters.push(waiter);
-                if record.again.replace(Box::new((payload, StoreIntent::Keep))).is_none() {
+                if record.again.replace(Box::new((payload, ExistingCopyPolicy::Keep))).is_none() {
                     self.storing_bytes += u64::from(named.length);
                 }
             }
@@ -250,15 +255,15 @@ impl<P: Payload> BlockLedger<P> {
         self.write_moved_at = self.now;
         record.state = match (result, intent) {
             (Ok(()), _) => StorageState::Durable,
-            (Err(_), StoreIntent::Keep) => StorageState::Unknown,
+            (Err(_), ExistingCopyPolicy::Keep) => StorageState::Unknown,
             // The store may still report the bad copy as present.
-            (Err(_), StoreIntent::Replace) => StorageState::Damaged,
+            (Err(_), ExistingCopyPolicy::Replace) => StorageState::Damaged,
         };
         record.is_suspected = result.is_err();
         let named = BlockDescriptor { name, length: record.length };
         let is_probe = matches!(record.waiters[..], [PayloadWaiter::Probe]);
         for waiter in core::mem::take(&mut record.waiters) {
-            self.completed.push_back(CompletedWait { named, waiter, result });
+            self.completed.push_back(CompletedPayloadWait { named, waiter, result });
         }
         if is_probe {
             self.note_probe(named, result);
@@ -321,10 +326,10 @@ impl<P: Payload> BlockLedger<P> {
     }
 
     /// Removes an entry's protection from the block. Payloads never applied get a grace period.
-    pub(crate) fn log_lost(&mut self, name: Multihash, end: LogEnd) {
+    pub(crate) fn log_lost(&mut self, name: Multihash, end: LogProtectionEnd) {
         if let Some(record) = self.records.get_mut(&name) {
             record.log_entries = record.log_entries.saturating_sub(1);
-            if end == LogEnd::Truncated && record.row != CatalogVisibility::Visible {
+            if end == LogProtectionEnd::Truncated && record.row != CatalogVisibility::Visible {
                 record.staged_since.get_or_insert(self.now);
             }
             self.settle(name);
@@ -393,7 +398,7 @@ impl<P: Payload> BlockLedger<P> {
         if !self.listed(named.name) {
             let mut record = LedgerRecord::new();
             record.is_suspected = true;
-            record.grace = GraceState::Orphan;
+            record.grace = GracePeriodState::Orphan;
             record.length = named.length;
             record.staged_since = Some(self.now);
             self.records.get_or_insert(named.name, || record);
@@ -408,7 +413,7 @@ impl<P: Payload> BlockLedger<P> {
         true
     }
 
-    pub(crate) fn next_completed(&mut self) -> Option<CompletedWait> {
+    pub(crate) fn next_completed(&mut self) -> Option<CompletedPayloadWait> {
         self.completed.pop_front()
     }
 
@@ -479,15 +484,15 @@ impl<P: Payload> BlockLedger<P> {
             let named = payload.named();
             self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(named.length));
             for waiter in core::mem::take(&mut record.waiters) {
-                self.completed.push_back(CompletedWait { named, waiter, result: Err(StoreFailure::Poisoned) });
+                self.completed.push_back(CompletedPayloadWait { named, waiter, result: Err(StoreFailure::Poisoned) });
             }
             return;
         }
-        record.state = StorageState::Storing(intent, WriteSpace::Common);
+        record.state = StorageState::Storing(intent, WriteSpaceAllowance::Common);
         record.trusted_until = self.now.saturating_add(self.grace_ticks);
         record.length = payload.length();
         self.write_begins();
-        out.push(ExchangeEffect::Store { payload, intent, space: WriteSpace::Common });
+        out.push(ExchangeEffect::Store { payload, intent, space: WriteSpaceAllowance::Common });
     }
 
     /// Updates the counts, the reclamation schedule and the tracking of a block after a change.
@@ -528,7 +533,7 @@ impl<P: Payload> BlockLedger<P> {
         let held_back = record.held_until > self.compacted && record.row == CatalogVisibility::Absent;
         let due = if candidate && !held_back {
             let ticks = if record.awaits_eviction() { self.evict_ticks_min } else { self.grace_ticks };
-            let since = record.staged_since.filter(|_| record.grace != GraceState::Forfeited);
+            let since = record.staged_since.filter(|_| record.grace != GracePeriodState::Forfeited);
             let tick = since.map_or(self.now, |since| since.saturating_add(ticks));
             Some(ReclaimDeadline { tick, is_surplus: record.charge == Some(StagingCharge::Surplus) })
         } else {
@@ -559,7 +564,7 @@ impl<P: Payload> BlockLedger<P> {
 
 /// Why an entry no longer protects a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LogEnd {
+pub(crate) enum LogProtectionEnd {
     /// The entry was applied, and the block has a row.
     Applied,
     Compacted,

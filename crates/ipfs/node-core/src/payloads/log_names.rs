@@ -15,7 +15,7 @@ use crate::payloads::payload::BlockDescriptor;
 pub(crate) struct LoggedBlocks {
     entries: BTreeMap<LogIndex, LoggedEntry>,
     /// Truncated entries, which may still be on disk until an entry of a later term is durable.
-    condemned: Vec<Truncation>,
+    condemned: Vec<LogTruncation>,
     /// Payload bytes of all entries before the first entry in `entries`, so that totals stay comparable.
     bytes_before: u64,
     names: usize,
@@ -30,7 +30,7 @@ struct LoggedEntry {
 }
 
 #[derive(Debug)]
-struct Truncation {
+struct LogTruncation {
     /// The latest truncated term.
     term: Term,
     names: Vec<BlockDescriptor>,
@@ -55,14 +55,15 @@ impl LoggedBlocks {
         let cut = self.entries.split_off(&from);
         if let Some((_, last)) = cut.last_key_value() {
             let term = last.term;
-            self.condemned.push(Truncation { term, names: cut.into_values().flat_map(|entry| entry.names).collect() });
+            self.condemned
+                .push(LogTruncation { term, names: cut.into_values().flat_map(|entry| entry.names).collect() });
         }
     }
 
     /// Returns the names of truncated entries that can't return. Terms only grow along a log, so an entry with a later
     /// term than the last truncated entry is durable only if the truncation is durable.
     pub(crate) fn persisted(&mut self, position: Position) -> Vec<BlockDescriptor> {
-        let is_over = |truncation: &mut Truncation| truncation.term < position.term;
+        let is_over = |truncation: &mut LogTruncation| truncation.term < position.term;
         let names: Vec<BlockDescriptor> =
             self.condemned.extract_if(.., is_over).flat_map(|truncation| truncation.names).collect();
         self.names = self.names.saturating_sub(names.len());

@@ -45,7 +45,7 @@ pub struct SnapshotChunk {
     /// The rows.
     pub rows: Vec<ManifestRow>,
     /// Whether more rows follow.
-    pub rest: MoreRows,
+    pub rest: ChunkContinuation,
     /// The state machine's data besides rows (sessions and imports of clients), opaque to the data plane. Sent with the
     /// last rows.
     pub clients: Bytes,
@@ -53,7 +53,7 @@ pub struct SnapshotChunk {
 
 /// Whether more rows follow a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MoreRows {
+pub enum ChunkContinuation {
     /// More rows.
     More,
     /// No rows: the chunk was the last.
@@ -62,7 +62,7 @@ pub enum MoreRows {
 
 /// The result of making a snapshot durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SealOutcome {
+pub enum SnapshotSealOutcome {
     /// The snapshot is complete and durable.
     Whole,
     /// The snapshot doesn't match its manifest.

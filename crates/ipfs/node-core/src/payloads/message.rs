@@ -1,45 +1,45 @@
 //! Messages between the exchanges of different nodes.
 //!
 //! Small messages ([`ExchangeMessage`]) go over the control lane and may be lost; payloads go over the bulk lane behind a
-//! [`BulkHeader`]. The sender is responsible for versions and encoding. No content is trusted: the receiver's
+//! [`BulkTransferHeader`]. The sender is responsible for versions and encoding. No content is trusted: the receiver's
 //! shell checks payloads against their names, and receipts must match the ticket of a push.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{BodyDigest, LogIndex, RemoteTicket};
+use blockraft_types::{BodyDigest, LogIndex, RemoteRequestId};
 use serde::{Deserialize, Serialize};
 
-use crate::payloads::manifest::{MoreRows, SnapshotManifest};
+use crate::payloads::manifest::{ChunkContinuation, SnapshotManifest};
 
 /// A message for the control lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExchangeMessage {
     /// A push has been handed to the bulk lane.
-    PushBegun(PushBegun),
+    PushBegun(PayloadPushAnnouncement),
     /// The result of a push.
-    Receipt(PushReceipt),
+    Receipt(PayloadPushReceipt),
     /// A request for a payload.
     Fetch(PayloadRequest),
     /// The response to a fetch that fails.
-    Missing(PayloadMissing),
+    Missing(PayloadMissingResponse),
     /// A member far behind asks for a snapshot.
-    SnapshotWanted(SnapshotWanted),
+    SnapshotWanted(SnapshotExportRequest),
     /// A snapshot is ready for export.
-    ExportOpened(ExportOpened),
+    ExportOpened(SnapshotExportResponse),
     /// The receiver asks for the next names.
-    ChunkWanted(ChunkWanted),
+    ChunkWanted(SnapshotChunkRequest),
     /// The snapshot doesn't exist (any more): ask for another snapshot.
-    ExportGone(RemoteTicket),
+    ExportGone(RemoteRequestId),
     /// The receiver no longer needs the snapshot.
-    ExportClosed(RemoteTicket),
+    ExportClosed(RemoteRequestId),
     /// The receiver is making progress with the snapshot or with the log after the snapshot.
-    ExportNeeded(ExportNeeded),
+    ExportNeeded(SnapshotExportKeepAlive),
 }
 
 /// Asks the exporting node to keep its log, so that the receiver can continue from the snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExportNeeded {
+pub struct SnapshotExportKeepAlive {
     /// The snapshot.
-    pub export: RemoteTicket,
+    pub export: RemoteRequestId,
     /// Entries after this index are needed. During the import, the last entry covered by the snapshot; after the
     /// installation, the last durable entry of the receiver's log.
     pub after: LogIndex,
@@ -47,20 +47,20 @@ pub struct ExportNeeded {
 
 /// Asks for a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SnapshotWanted {
+pub struct SnapshotExportRequest {
     /// Identifies the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The last entry to be covered by the snapshot.
     pub least: LogIndex,
 }
 
-/// The response to [`SnapshotWanted`].
+/// The response to [`SnapshotExportRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExportOpened {
+pub struct SnapshotExportResponse {
     /// The ticket of the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The snapshot's ticket at the sender.
-    pub export: RemoteTicket,
+    pub export: RemoteRequestId,
     /// The manifest of the snapshot.
     pub manifest: SnapshotManifest,
 }
@@ -69,9 +69,9 @@ pub struct ExportOpened {
 ///
 /// The response comes over the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChunkWanted {
+pub struct SnapshotChunkRequest {
     /// The snapshot.
-    pub export: RemoteTicket,
+    pub export: RemoteRequestId,
     /// The last name already received.
     pub after: Option<Multihash>,
 }
@@ -81,9 +81,9 @@ pub struct ChunkWanted {
 /// Every push is announced at its start: bytes that the transport has delivered may still wait for the receiver's check
 /// when their entry arrives. An announcement may arrive after its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PushBegun {
+pub struct PayloadPushAnnouncement {
     /// The push.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
     /// The length in bytes.
@@ -92,29 +92,29 @@ pub struct PushBegun {
 
 /// The response to a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PushReceipt {
+pub struct PayloadPushReceipt {
     /// The ticket of the push.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
     /// The length in bytes.
     pub length: u32,
     /// The result.
-    pub verdict: PushVerdict,
+    pub verdict: PayloadPushResult,
 }
 
 /// The result of a push at the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PushVerdict {
+pub enum PayloadPushResult {
     /// The payload would survive a power cut of the receiver.
     Durable,
     /// The payload was not kept.
-    Refused(RefusalReason),
+    Refused(PayloadRefusalReason),
 }
 
 /// Why a receiver didn't keep a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RefusalReason {
+pub enum PayloadRefusalReason {
     /// No capacity for staged payloads at the moment; try later.
     Full,
     /// The receiver's store accepts no more writes.
@@ -125,7 +125,7 @@ pub enum RefusalReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadRequest {
     /// Identifies the request.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
     /// The expected length.
@@ -134,18 +134,18 @@ pub struct PayloadRequest {
 
 /// The response to a fetch that can't be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PayloadMissing {
+pub struct PayloadMissingResponse {
     /// The ticket of the fetch.
-    pub ticket: RemoteTicket,
+    pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
     /// The reason.
-    pub reason: MissingReason,
+    pub reason: PayloadMissingReason,
 }
 
 /// Why a fetch isn't served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MissingReason {
+pub enum PayloadMissingReason {
     /// The node has no durable copy.
     Absent,
     /// The node's copy doesn't hash to its name.
@@ -156,35 +156,35 @@ pub enum MissingReason {
 
 /// The header before a payload on the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BulkHeader {
-    /// A payload to be stored by the receiver, acknowledged by a [`PushReceipt`].
+pub enum BulkTransferHeader {
+    /// A payload to be stored by the receiver, acknowledged by a [`PayloadPushReceipt`].
     Push {
         /// The push.
-        ticket: RemoteTicket,
+        ticket: RemoteRequestId,
         /// The expected name of the payload.
         name: Multihash,
     },
     /// A payload requested by the receiver.
     Fetched {
         /// The ticket of the [`PayloadRequest`].
-        ticket: RemoteTicket,
+        ticket: RemoteRequestId,
         /// The expected name of the payload.
         name: Multihash,
     },
     /// Rows of a snapshot, in the order of their names.
     Chunk {
         /// The snapshot.
-        export: RemoteTicket,
+        export: RemoteRequestId,
         /// The last name before the rows.
         after: Option<Multihash>,
         /// Whether more rows follow.
-        rest: MoreRows,
+        rest: ChunkContinuation,
         /// The expected digest of the bytes.
         digest: BodyDigest,
     },
 }
 
-impl BulkHeader {
+impl BulkTransferHeader {
     /// The name of the block after the header, if any; the bytes must be checked against the name before use.
     #[must_use]
     pub const fn name(&self) -> Option<Multihash> {

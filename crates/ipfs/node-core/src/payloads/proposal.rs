@@ -8,12 +8,12 @@ use crate::payloads::effect::ProposalRefusal;
 use crate::payloads::ledger::BlockLedger;
 use crate::payloads::ledger::record::LeaseHolder;
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::ticket::ProposalTicket;
+use crate::payloads::ticket::PendingProposalId;
 
 #[derive(Debug, Default)]
 pub(crate) struct PendingProposals {
-    open: BTreeMap<ProposalTicket, PendingProposal>,
-    waiting: BTreeMap<Multihash, BTreeSet<ProposalTicket>>,
+    open: BTreeMap<PendingProposalId, PendingProposal>,
+    waiting: BTreeMap<Multihash, BTreeSet<PendingProposalId>>,
     waiting_count: usize,
 }
 
@@ -29,8 +29,8 @@ struct PendingProposal {
 /// A finished wait.
 #[derive(Debug)]
 pub(crate) enum FinishedProposal {
-    Ready(ProposalTicket),
-    Refused(ProposalTicket, ProposalRefusal),
+    Ready(PendingProposalId),
+    Refused(PendingProposalId, ProposalRefusal),
 }
 
 impl PendingProposals {
@@ -41,7 +41,7 @@ impl PendingProposals {
     /// Leases the payloads and returns the payloads not durable yet.
     pub(crate) fn open<P: Payload>(
         &mut self,
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
         names: &[BlockDescriptor],
         deadline: u64,
         ledger: &mut BlockLedger<P>,
@@ -61,7 +61,7 @@ impl PendingProposals {
         lacking
     }
 
-    pub(crate) fn is_open(&self, ticket: ProposalTicket) -> bool {
+    pub(crate) fn is_open(&self, ticket: PendingProposalId) -> bool {
         self.open.contains_key(&ticket)
     }
 
@@ -87,7 +87,7 @@ impl PendingProposals {
     /// Ends the leases, and returns the names still missing.
     pub(crate) fn close<P: Payload>(
         &mut self,
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
         ledger: &mut BlockLedger<P>,
     ) -> BTreeSet<Multihash> {
         let Some(proposal) = self.open.remove(&ticket) else { return BTreeSet::new() };
@@ -112,7 +112,7 @@ impl PendingProposals {
     }
 
     /// Proposals past their deadline.
-    pub(crate) fn overdue(&self, now: u64) -> Vec<ProposalTicket> {
+    pub(crate) fn overdue(&self, now: u64) -> Vec<PendingProposalId> {
         if self.waiting_count == 0 {
             return Vec::new();
         }
@@ -121,7 +121,7 @@ impl PendingProposals {
     }
 
     /// All waiting proposals.
-    pub(crate) fn all_waiting(&self) -> Vec<ProposalTicket> {
+    pub(crate) fn all_waiting(&self) -> Vec<PendingProposalId> {
         self.open.iter().filter(|(_, proposal)| !proposal.missing.is_empty()).map(|(ticket, _)| *ticket).collect()
     }
 }

@@ -19,26 +19,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LostTail, Term};
+use blockraft_types::{LostLogTail, Term};
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::status::SweepStatus;
-use crate::payloads::ticket::CheckTicket;
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::status::OrphanSweepStatus;
+use crate::payloads::ticket::CatalogQueryId;
+use crate::payloads::tickets::RequestIdAllocator;
 
 #[derive(Debug)]
-pub(crate) struct Reclamation {
-    checks: BTreeMap<CheckTicket, ReclaimCheck>,
+pub(crate) struct PayloadReclaimer {
+    checks: BTreeMap<CatalogQueryId, ReclaimCheck>,
     checking: usize,
     sweep: StartupSweep,
     /// Whether the next page of the store's listing was requested by another component. Pages have no tickets to tell
     /// them apart.
     is_lent: bool,
     /// If set, the sweep waits: the blocks of lost log entries would look like orphans.
-    lost: Option<LostTail>,
+    lost: Option<LostLogTail>,
 }
 
 #[derive(Debug)]
@@ -66,12 +66,12 @@ enum StartupSweep {
     Done,
 }
 
-impl Reclamation {
+impl PayloadReclaimer {
     pub(crate) const fn new() -> Self {
         Self { checks: BTreeMap::new(), checking: 0, sweep: StartupSweep::AwaitReplay, is_lent: false, lost: None }
     }
 
-    pub(crate) const fn log_lost(&mut self, lost: LostTail) {
+    pub(crate) const fn log_lost(&mut self, lost: LostLogTail) {
         self.lost = Some(lost);
     }
 
@@ -89,15 +89,15 @@ impl Reclamation {
     pub(crate) fn tick<P: Payload>(
         &mut self,
         now: u64,
-        config: &ExchangeConfig,
-        (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        config: &PayloadExchangeConfig,
+        (ledger, tickets, out): (&mut BlockLedger<P>, &mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         if self.sweep == StartupSweep::AwaitReplay || ledger.is_poisoned() {
             return;
         }
         let budget = config.reclaims_max.saturating_sub(self.checking + ledger.reclaiming());
         if budget > 0 {
-            let ticket = CheckTicket(tickets.draw());
+            let ticket = CatalogQueryId(tickets.draw());
             let names = ledger.check_due(ticket, budget);
             if !names.is_empty() {
                 self.ask(ticket, ReclaimCheck::Due(names.clone()), names, out);
@@ -132,7 +132,7 @@ impl Reclamation {
         entries: Vec<BlockDescriptor>,
         next: Option<Multihash>,
         pause_until: u64,
-        (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        (ledger, tickets, out): (&mut BlockLedger<P>, &mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         if !matches!(self.sweep, StartupSweep::Page { .. }) {
             return;
@@ -143,13 +143,13 @@ impl Reclamation {
             return;
         }
         let names = unknown.iter().map(|named| named.name).collect();
-        self.ask(CheckTicket(tickets.draw()), ReclaimCheck::Swept(unknown, next), names, out);
+        self.ask(CatalogQueryId(tickets.draw()), ReclaimCheck::Swept(unknown, next), names, out);
     }
 
     /// Handles the response to a row query.
     pub(crate) fn rows_checked<P: Payload>(
         &mut self,
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         absent: &[Multihash],
         pause_until: u64,
         (ledger, out): (&mut BlockLedger<P>, &mut Vec<ExchangeEffect<P>>),
@@ -189,11 +189,11 @@ impl Reclamation {
         self.checking
     }
 
-    pub(crate) const fn sweep(&self) -> SweepStatus {
+    pub(crate) const fn sweep(&self) -> OrphanSweepStatus {
         match self.sweep {
-            StartupSweep::AwaitReplay => SweepStatus::Waiting,
-            StartupSweep::Pause { .. } | StartupSweep::Page { .. } => SweepStatus::Running,
-            StartupSweep::Done => SweepStatus::Done,
+            StartupSweep::AwaitReplay => OrphanSweepStatus::Waiting,
+            StartupSweep::Pause { .. } | StartupSweep::Page { .. } => OrphanSweepStatus::Running,
+            StartupSweep::Done => OrphanSweepStatus::Done,
         }
     }
 
@@ -207,7 +207,7 @@ impl Reclamation {
 
     fn ask<P>(
         &mut self,
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         check: ReclaimCheck,
         names: Vec<Multihash>,
         out: &mut Vec<ExchangeEffect<P>>,

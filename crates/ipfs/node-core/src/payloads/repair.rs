@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 
 #[derive(Debug, Default)]
-pub(crate) struct OpenRepairs {
+pub(crate) struct PendingBlockRepairs {
     deadlines: BTreeMap<Multihash, u64>,
 }
 
-impl OpenRepairs {
+impl PendingBlockRepairs {
     pub(crate) fn open(&mut self, name: Multihash, deadline: u64) {
         self.deadlines.entry(name).or_insert(deadline);
     }

@@ -25,7 +25,7 @@ pub struct ReplicationLag {
 
 /// The leader's view of the logs, the input for computing replication lag.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LagInputs {
+pub struct ReplicationLagInputs {
     /// The index up to which each member's log is known to match the leader's. A missing member counts as empty.
     pub matched: BTreeMap<NodeId, LogIndex>,
     /// The compacted end of the leader's log.
@@ -38,7 +38,7 @@ pub struct LagInputs {
 
 /// Whether the group can lose a voter and still commit, without waiting for a voter that is far behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum QuorumReserve {
+pub enum QuorumSafetyMargin {
     /// Every active configuration has one or two voters: the majority is all of them, so none may fail anyway.
     Impossible,
     /// In every active configuration with more than two voters, a majority plus one voter are close to the end of the
@@ -63,14 +63,14 @@ impl ReplicationLag {
 ///
 /// A voter without an entry in `lags` counts as far.
 #[must_use]
-pub fn reserve(membership: &Membership, lags: &[ReplicationLag]) -> QuorumReserve {
+pub fn reserve(membership: &Membership, lags: &[ReplicationLag]) -> QuorumSafetyMargin {
     let close: BTreeSet<NodeId> = lags.iter().filter(|lag| lag.is_close()).map(|lag| lag.node).collect();
     let halves = [&membership.voters, &membership.outgoing].map(|voters| of_configuration(voters, &close));
     if halves.contains(&ConfigurationLag::Short) {
         let voters = membership.voters.keys().chain(membership.outgoing.keys());
-        return QuorumReserve::Short { far: voters.filter(|voter| !close.contains(voter)).copied().collect() };
+        return QuorumSafetyMargin::Short { far: voters.filter(|voter| !close.contains(voter)).copied().collect() };
     }
-    if halves.contains(&ConfigurationLag::Enough) { QuorumReserve::Enough } else { QuorumReserve::Impossible }
+    if halves.contains(&ConfigurationLag::Enough) { QuorumSafetyMargin::Enough } else { QuorumSafetyMargin::Impossible }
 }
 
 /// The result for one active configuration alone.

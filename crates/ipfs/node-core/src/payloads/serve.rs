@@ -5,33 +5,33 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::input::ServeOutcome;
+use crate::payloads::input::PeerReadOutcome;
 use crate::payloads::ledger::record::LeaseHolder;
-use crate::payloads::ledger::{BlockLedger, LocalPresence};
-use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadMissing, PayloadRequest};
+use crate::payloads::ledger::{BlockLedger, LocalBlockPresence};
+use crate::payloads::message::{ExchangeMessage, PayloadMissingReason, PayloadMissingResponse, PayloadRequest};
 use crate::payloads::payload::Payload;
-use crate::payloads::ticket::ServeTicket;
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::ticket::PeerReadId;
+use crate::payloads::tickets::RequestIdAllocator;
 
 #[derive(Debug, Default)]
-pub(crate) struct ServedFetches {
-    open: BTreeMap<ServeTicket, (NodeId, PayloadRequest)>,
+pub(crate) struct PeerFetchServer {
+    open: BTreeMap<PeerReadId, (NodeId, PayloadRequest)>,
     /// The keys of `open`, by peer and block.
-    tickets: BTreeMap<(NodeId, Multihash), ServeTicket>,
+    tickets: BTreeMap<(NodeId, Multihash), PeerReadId>,
     /// The total length of the requested payloads.
     bytes: u64,
 }
 
-impl ServedFetches {
+impl PeerFetchServer {
     /// Handles a peer's fetch. A repeated fetch gets no second copy while the first response is on its way.
     pub(crate) fn asked<P: Payload>(
         &mut self,
         from: NodeId,
         fetch: PayloadRequest,
-        config: &ExchangeConfig,
-        (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        config: &PayloadExchangeConfig,
+        (ledger, tickets, out): (&mut BlockLedger<P>, &mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         if let Some((_, open)) = self.tickets.get(&(from, fetch.name)).and_then(|serve| self.open.get_mut(serve)) {
             // If the read ends in a refusal, that refusal carries the ticket of the newest request.
@@ -39,16 +39,16 @@ impl ServedFetches {
             return;
         }
         let refusal = match ledger.presence(fetch.name) {
-            _ if !self.has_capacity(fetch.length, config) => Some(MissingReason::Busy),
-            LocalPresence::Busy => Some(MissingReason::Busy),
-            LocalPresence::Absent => Some(MissingReason::Absent),
-            LocalPresence::Durable | LocalPresence::Unknown => None,
+            _ if !self.has_capacity(fetch.length, config) => Some(PayloadMissingReason::Busy),
+            LocalBlockPresence::Busy => Some(PayloadMissingReason::Busy),
+            LocalBlockPresence::Absent => Some(PayloadMissingReason::Absent),
+            LocalBlockPresence::Durable | LocalBlockPresence::Unknown => None,
         };
         if let Some(reason) = refusal {
             out.push(missing(from, fetch, reason));
             return;
         }
-        let serve = ServeTicket(tickets.draw());
+        let serve = PeerReadId(tickets.draw());
         ledger.lease(fetch.name, LeaseHolder::Reader);
         self.bytes += u64::from(fetch.length);
         self.tickets.insert((from, fetch.name), serve);
@@ -59,8 +59,8 @@ impl ServedFetches {
     /// Handles the end of a read.
     pub(crate) fn served<P: Payload>(
         &mut self,
-        serve: ServeTicket,
-        outcome: ServeOutcome,
+        serve: PeerReadId,
+        outcome: PeerReadOutcome,
         ledger: &mut BlockLedger<P>,
         out: &mut Vec<ExchangeEffect<P>>,
     ) {
@@ -69,9 +69,9 @@ impl ServedFetches {
         self.bytes -= u64::from(fetch.length);
         ledger.release(fetch.name, LeaseHolder::Reader);
         match outcome {
-            ServeOutcome::Sent => {}
-            ServeOutcome::Absent => out.push(missing(to, fetch, MissingReason::Absent)),
-            ServeOutcome::Damaged => out.push(missing(to, fetch, MissingReason::Damaged)),
+            PeerReadOutcome::Sent => {}
+            PeerReadOutcome::Absent => out.push(missing(to, fetch, PayloadMissingReason::Absent)),
+            PeerReadOutcome::Damaged => out.push(missing(to, fetch, PayloadMissingReason::Damaged)),
         }
     }
 
@@ -79,13 +79,13 @@ impl ServedFetches {
         self.open.len()
     }
 
-    fn has_capacity(&self, length: u32, config: &ExchangeConfig) -> bool {
+    fn has_capacity(&self, length: u32, config: &PayloadExchangeConfig) -> bool {
         let fits = self.bytes + u64::from(length) <= config.serve_bytes_max;
         self.open.is_empty() || (self.open.len() < config.serves_max && fits)
     }
 }
 
-fn missing<P>(to: NodeId, fetch: PayloadRequest, reason: MissingReason) -> ExchangeEffect<P> {
-    let message = ExchangeMessage::Missing(PayloadMissing { ticket: fetch.ticket, name: fetch.name, reason });
+fn missing<P>(to: NodeId, fetch: PayloadRequest, reason: PayloadMissingReason) -> ExchangeEffect<P> {
+    let message = ExchangeMessage::Missing(PayloadMissingResponse { ticket: fetch.ticket, name: fetch.name, reason });
     ExchangeEffect::Send { to, message }
 }

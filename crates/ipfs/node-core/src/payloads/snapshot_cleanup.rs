@@ -23,12 +23,12 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
-use crate::payloads::manifest::{MoreRows, SnapshotChunk};
+use crate::payloads::manifest::{ChunkContinuation, SnapshotChunk};
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::reclamation::Reclamation;
+use crate::payloads::reclamation::PayloadReclaimer;
 
 /// One pass through the store that drops the blocks which a snapshot doesn't name.
 #[derive(Debug)]
@@ -77,15 +77,15 @@ impl SnapshotCleanup {
     pub(crate) fn compare<P: Payload>(
         &mut self,
         chunk: &SnapshotChunk,
-        (config, is_dispensable): (&ExchangeConfig, fn(&[u8]) -> bool),
-        (ledger, reclamation, out): (&mut BlockLedger<P>, &mut Reclamation, &mut Vec<ExchangeEffect<P>>),
+        (config, is_dispensable): (&PayloadExchangeConfig, fn(&[u8]) -> bool),
+        (ledger, reclamation, out): (&mut BlockLedger<P>, &mut PayloadReclaimer, &mut Vec<ExchangeEffect<P>>),
     ) -> CleanupStep {
         while let Some(&BlockDescriptor { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
                 Ok(index) if chunk.rows.get(index).is_some_and(|row| !is_dispensable(&row.block_refs)) => {}
                 // A store that lists out of order must not lose the blocks of earlier chunks.
                 Err(_) if Some(name) <= chunk.after => {}
-                Err(index) if index == chunk.rows.len() && chunk.rest == MoreRows::More => {
+                Err(index) if index == chunk.rows.len() && chunk.rest == ChunkContinuation::More => {
                     return CleanupStep::NextChunk;
                 }
                 _ if ledger.reclaiming() + reclamation.checking() >= config.reclaims_max => return CleanupStep::Store,

@@ -15,42 +15,44 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LogIndex, NodeId, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, RemoteRequestId};
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::ledger::{BlockLedger, LocalPresence};
+use crate::payloads::ledger::{BlockLedger, LocalBlockPresence};
 use crate::payloads::manifest::SnapshotManifest;
-use crate::payloads::message::{ChunkWanted, ExchangeMessage, ExportNeeded, ExportOpened, SnapshotWanted};
+use crate::payloads::message::{
+    ExchangeMessage, SnapshotChunkRequest, SnapshotExportKeepAlive, SnapshotExportRequest, SnapshotExportResponse,
+};
 use crate::payloads::payload::Payload;
 use crate::payloads::retained_log::{RetainedLog, RetentionCost};
-use crate::payloads::ticket::ExportTicket;
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::ticket::SnapshotExportId;
+use crate::payloads::tickets::RequestIdAllocator;
 
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotExports {
-    open: BTreeMap<ExportTicket, ExportState>,
+    open: BTreeMap<SnapshotExportId, SnapshotExportState>,
     /// Deleted blocks whose length the store hasn't reported yet, with their delete entry.
     unmeasured: BTreeMap<Multihash, LogIndex>,
 }
 
 #[derive(Debug)]
-struct ExportState {
+struct SnapshotExportState {
     to: NodeId,
     /// The ticket of the receiver's request.
-    asked: RemoteTicket,
+    asked: RemoteRequestId,
     /// The log after this entry is kept.
     pinned: LogIndex,
     kept: RetainedLog,
     /// Set once the view is open.
     manifest: Option<SnapshotManifest>,
-    reading: ExportReadState,
+    reading: SnapshotViewState,
     used_at: u64,
     /// The receiver has disconnected and not used the export since. It may have stopped, or restarted and forgotten it.
     is_interrupted: bool,
 }
 
-impl ExportState {
+impl SnapshotExportState {
     const fn note_request(&mut self, now: u64) {
         self.used_at = now;
         self.is_interrupted = false;
@@ -59,7 +61,7 @@ impl ExportState {
 
 /// The use of the consistent view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ExportReadState {
+enum SnapshotViewState {
     Idle,
     /// A chunk is on its way from the table to the lane.
     Chunk,
@@ -72,9 +74,9 @@ impl SnapshotExports {
     pub(crate) fn wanted<P>(
         &mut self,
         from: NodeId,
-        wanted: SnapshotWanted,
-        (now, applied, config): (u64, LogIndex, &ExchangeConfig),
-        (tickets, out): (&mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        wanted: SnapshotExportRequest,
+        (now, applied, config): (u64, LogIndex, &PayloadExchangeConfig),
+        (tickets, out): (&mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         let known = self.open.iter_mut().find(|(_, export)| export.to == from);
         if let Some((&ticket, export)) = known {
@@ -89,15 +91,15 @@ impl SnapshotExports {
         if self.open.len() >= config.exports_max || applied < wanted.least {
             return;
         }
-        let ticket = ExportTicket(tickets.draw());
+        let ticket = SnapshotExportId(tickets.draw());
         // Pin the log before the view opens, so that no entry after the view can be compacted.
-        let export = ExportState {
+        let export = SnapshotExportState {
             to: from,
             asked: wanted.ticket,
             pinned: applied,
             kept: RetainedLog::default(),
             manifest: None,
-            reading: ExportReadState::Idle,
+            reading: SnapshotViewState::Idle,
             used_at: now,
             is_interrupted: false,
         };
@@ -108,9 +110,9 @@ impl SnapshotExports {
     /// The view for an export is open, or can't be opened.
     pub(crate) fn opened<P>(
         &mut self,
-        ticket: ExportTicket,
+        ticket: SnapshotExportId,
         manifest: Option<SnapshotManifest>,
-        tickets: &TicketIssuer,
+        tickets: &RequestIdAllocator,
         out: &mut Vec<ExchangeEffect<P>>,
     ) {
         let Some(export) = self.open.get_mut(&ticket) else {
@@ -130,21 +132,22 @@ impl SnapshotExports {
     pub(crate) fn chunk_wanted<P>(
         &mut self,
         from: NodeId,
-        wanted: ChunkWanted,
-        (now, config): (u64, &ExchangeConfig),
-        (tickets, out): (&TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        wanted: SnapshotChunkRequest,
+        (now, config): (u64, &PayloadExchangeConfig),
+        (tickets, out): (&RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
-        let ticket = tickets.own(wanted.export).map(ExportTicket);
+        let ticket = tickets.own(wanted.export).map(SnapshotExportId);
         let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
-        let is_readable = |export: &ExportState| export.manifest.is_some() && export.reading != ExportReadState::Over;
+        let is_readable =
+            |export: &SnapshotExportState| export.manifest.is_some() && export.reading != SnapshotViewState::Over;
         let Some((ticket, export)) = export.filter(|(_, export)| export.to == from && is_readable(export)) else {
             out.push(ExchangeEffect::Send { to: from, message: ExchangeMessage::ExportGone(wanted.export) });
             return;
         };
         export.note_request(now);
         // Send one chunk at a time, so that repeated requests cost nothing.
-        if export.reading == ExportReadState::Idle {
-            export.reading = ExportReadState::Chunk;
+        if export.reading == SnapshotViewState::Idle {
+            export.reading = SnapshotViewState::Chunk;
             let rows_max = config.chunk_rows_max;
             let payload_bytes_max = config.chunk_payload_bytes_max;
             let to = from;
@@ -155,10 +158,10 @@ impl SnapshotExports {
     }
 
     /// The lane has taken or lost a chunk.
-    pub(crate) fn chunk_sent(&mut self, ticket: ExportTicket, now: u64) {
+    pub(crate) fn chunk_sent(&mut self, ticket: SnapshotExportId, now: u64) {
         if let Some(export) = self.open.get_mut(&ticket) {
-            if export.reading == ExportReadState::Chunk {
-                export.reading = ExportReadState::Idle;
+            if export.reading == SnapshotViewState::Chunk {
+                export.reading = SnapshotViewState::Idle;
             }
             export.used_at = now;
         }
@@ -168,11 +171,11 @@ impl SnapshotExports {
     pub(crate) fn needed<P>(
         &mut self,
         from: NodeId,
-        needed: ExportNeeded,
+        needed: SnapshotExportKeepAlive,
         (now, applied): (u64, LogIndex),
-        (tickets, out): (&TicketIssuer, &mut Vec<ExchangeEffect<P>>),
+        (tickets, out): (&RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
-        let ticket = tickets.own(needed.export).map(ExportTicket);
+        let ticket = tickets.own(needed.export).map(SnapshotExportId);
         let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
         let open = export.filter(|(_, export)| export.to == from);
         let gone = ExchangeEffect::Send { to: from, message: ExchangeMessage::ExportGone(needed.export) };
@@ -184,7 +187,7 @@ impl SnapshotExports {
         }
         export.pinned = export.pinned.max(needed.after);
         let is_level = applied.since(export.pinned) <= CAUGHT_UP_ENTRIES_MAX;
-        if core::mem::replace(&mut export.reading, ExportReadState::Over) != ExportReadState::Over {
+        if core::mem::replace(&mut export.reading, SnapshotViewState::Over) != SnapshotViewState::Over {
             out.push(ExchangeEffect::CloseExport { export: ticket });
         }
         if is_level {
@@ -194,7 +197,7 @@ impl SnapshotExports {
     }
 
     /// The receiver no longer needs the snapshot.
-    pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: ExportTicket, out: &mut Vec<ExchangeEffect<P>>) {
+    pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: SnapshotExportId, out: &mut Vec<ExchangeEffect<P>>) {
         if self.open.get(&ticket).is_some_and(|export| export.to == from) {
             self.close(ticket, out);
         }
@@ -227,7 +230,7 @@ impl SnapshotExports {
     /// Charges a deleted block once no store operation on the block is in progress.
     pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &BlockLedger<P>) {
         if let Some(&index) = self.unmeasured.get(&name)
-            && ledger.presence(name) != LocalPresence::Busy
+            && ledger.presence(name) != LocalBlockPresence::Busy
         {
             self.unmeasured.remove(&name);
             self.charge(
@@ -241,11 +244,11 @@ impl SnapshotExports {
     /// applied entries after an index.
     pub(crate) fn tick<P>(
         &mut self,
-        (now, applied, config): (u64, LogIndex, &ExchangeConfig),
+        (now, applied, config): (u64, LogIndex, &PayloadExchangeConfig),
         written: impl Fn(LogIndex) -> u64,
         out: &mut Vec<ExchangeEffect<P>>,
     ) {
-        let is_over = |export: &mut ExportState| {
+        let is_over = |export: &mut SnapshotExportState| {
             let kept = export.kept.keep_after(export.pinned);
             // Deletes alone take no further space.
             let bytes = kept.bytes.min(written(export.pinned));
@@ -278,23 +281,28 @@ impl SnapshotExports {
         self.open.len()
     }
 
-    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut ExportState) -> bool, out: &mut Vec<ExchangeEffect<P>>) {
-        let chosen: Vec<ExportTicket> =
+    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut SnapshotExportState) -> bool, out: &mut Vec<ExchangeEffect<P>>) {
+        let chosen: Vec<SnapshotExportId> =
             self.open.iter_mut().filter_map(|(ticket, export)| is_chosen(export).then_some(*ticket)).collect();
         chosen.into_iter().for_each(|ticket| self.close(ticket, out));
     }
 
-    fn close<P>(&mut self, ticket: ExportTicket, out: &mut Vec<ExchangeEffect<P>>) {
-        if self.open.remove(&ticket).is_some_and(|export| export.reading != ExportReadState::Over) {
+    fn close<P>(&mut self, ticket: SnapshotExportId, out: &mut Vec<ExchangeEffect<P>>) {
+        if self.open.remove(&ticket).is_some_and(|export| export.reading != SnapshotViewState::Over) {
             out.push(ExchangeEffect::CloseExport { export: ticket });
         }
     }
 }
 
-fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: SnapshotManifest) -> ExchangeEffect<P> {
+fn told<P>(
+    to: NodeId,
+    asked: RemoteRequestId,
+    export: RemoteRequestId,
+    manifest: SnapshotManifest,
+) -> ExchangeEffect<P> {
     ExchangeEffect::Send {
         to,
-        message: ExchangeMessage::ExportOpened(ExportOpened { ticket: asked, export, manifest }),
+        message: ExchangeMessage::ExportOpened(SnapshotExportResponse { ticket: asked, export, manifest }),
     }
 }
 

@@ -14,20 +14,22 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, Position, RemoteRequestId};
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::fetch::{FetchPurpose, Fetches};
+use crate::payloads::fetch::{FetchPurpose, PayloadFetcher};
 use crate::payloads::ledger::record::LeaseHolder;
-use crate::payloads::ledger::{BlockLedger, LocalPresence};
+use crate::payloads::ledger::{BlockLedger, LocalBlockPresence};
 use crate::payloads::lost_blocks::LostBlocks;
-use crate::payloads::manifest::{MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest};
-use crate::payloads::message::{ChunkWanted, ExchangeMessage, ExportNeeded, ExportOpened, SnapshotWanted};
+use crate::payloads::manifest::{ChunkContinuation, SnapshotChunk, SnapshotManifest, SnapshotSealOutcome};
+use crate::payloads::message::{
+    ExchangeMessage, SnapshotChunkRequest, SnapshotExportKeepAlive, SnapshotExportRequest, SnapshotExportResponse,
+};
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::reclamation::Reclamation;
+use crate::payloads::reclamation::PayloadReclaimer;
 use crate::payloads::snapshot_cleanup::{CleanupStep, SnapshotCleanup};
-use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::tickets::RequestIdAllocator;
 use crate::payloads::view::ClusterView;
 
 #[derive(Debug)]
@@ -35,12 +37,12 @@ pub(crate) struct SnapshotImport {
     /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
     offer: Option<(NodeId, LogIndex)>,
     stage: ImportStage,
-    failures: ImportFailures,
+    failures: SnapshotImportFailures,
     /// The greatest position that the log has held since the start.
     newest: Position,
-    leftovers: LeftoverRows,
+    leftovers: LeftoverImportRows,
     /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
-    followed: Option<FollowedExport>,
+    followed: Option<RemoteSnapshotExport>,
     /// The number of names that the state machine has stored since the start.
     pub(crate) imported: u64,
     /// The number of non-empty blocks of the current snapshot that it has stored.
@@ -49,7 +51,7 @@ pub(crate) struct SnapshotImport {
 
 /// The failures of the import attempts since the first offer.
 #[derive(Debug)]
-struct ImportFailures {
+struct SnapshotImportFailures {
     lost: LostBlocks,
     /// Whether the store has dropped blocks since an import last stopped for lack of space.
     has_shed: bool,
@@ -60,18 +62,18 @@ struct ImportFailures {
     silences: u32,
 }
 
-impl ImportFailures {
+impl SnapshotImportFailures {
     const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
 
     /// The timeout of a chunk request, in ticks. One timeout may mean a dead peer; repeated timeouts suggest a slow
     /// link.
-    fn chunk_timeout(&self, config: &ExchangeConfig) -> u64 {
+    fn chunk_timeout(&self, config: &PayloadExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
         doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
     }
 
     /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
-    fn pause(&self, manifest: &SnapshotManifest, config: &ExchangeConfig) -> u64 {
+    fn pause(&self, manifest: &SnapshotManifest, config: &PayloadExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(2 << self.pauses.min(16));
         doubled.min(config.export_ticks_max / 2).max((manifest.blocks / 1_000).saturating_mul(config.sweep_ticks))
     }
@@ -80,7 +82,7 @@ impl ImportFailures {
 /// Whether rows of an interrupted earlier import may exist beside the state. Such rows protect their payloads from
 /// reclamation, so that the next import finds the payloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LeftoverRows {
+enum LeftoverImportRows {
     Possible,
     None,
 }
@@ -106,9 +108,9 @@ enum ImportStage {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct FollowedExport {
+struct RemoteSnapshotExport {
     from: NodeId,
-    export: RemoteTicket,
+    export: RemoteRequestId,
     /// The last durable entry of the local log, and the last entry reported to the exporting peer.
     durable: LogIndex,
     told: LogIndex,
@@ -119,7 +121,7 @@ struct FollowedExport {
 #[derive(Clone, Debug)]
 struct SnapshotSource {
     from: NodeId,
-    export: RemoteTicket,
+    export: RemoteRequestId,
     manifest: SnapshotManifest,
 }
 
@@ -162,11 +164,11 @@ struct IncompleteChunk {
     begun: usize,
     /// The examined blocks that are not durable on this node.
     missing: BTreeSet<Multihash>,
-    handed: HandoverState,
+    handed: SnapshotHandoverState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum HandoverState {
+enum SnapshotHandoverState {
     NotYet,
     /// The state machine is writing the rows.
     Over,
@@ -175,16 +177,16 @@ enum HandoverState {
 /// The context of an import step.
 pub(crate) struct ImportContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) config: &'a PayloadExchangeConfig,
     pub(crate) view: &'a ClusterView,
     pub(crate) applied: LogIndex,
     pub(crate) lacks_space: bool,
     pub(crate) is_left_out: fn(&[u8]) -> bool,
     pub(crate) is_dispensable: fn(&[u8]) -> bool,
-    pub(crate) reclamation: &'a mut Reclamation,
+    pub(crate) reclamation: &'a mut PayloadReclaimer,
     pub(crate) ledger: &'a mut BlockLedger<P>,
-    pub(crate) fetches: &'a mut Fetches,
-    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) fetches: &'a mut PayloadFetcher,
+    pub(crate) tickets: &'a mut RequestIdAllocator,
     pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
@@ -193,9 +195,9 @@ impl SnapshotImport {
         Self {
             offer: None,
             stage: ImportStage::Idle,
-            failures: ImportFailures::NONE,
+            failures: SnapshotImportFailures::NONE,
             newest: Position::ZERO,
-            leftovers: LeftoverRows::Possible,
+            leftovers: LeftoverImportRows::Possible,
             followed: None,
             imported: 0,
             snapshot_blocks: 0,
@@ -225,10 +227,10 @@ impl SnapshotImport {
         let is_under_way =
             matches!(self.stage, ImportStage::Asking { .. } | ImportStage::Pulling(_) | ImportStage::Resting { .. });
         if is_under_way {
-            self.failures = ImportFailures::NONE;
+            self.failures = SnapshotImportFailures::NONE;
             self.abandon(round);
         }
-        if is_under_way || self.is_idle() && self.leftovers == LeftoverRows::Possible {
+        if is_under_way || self.is_idle() && self.leftovers == LeftoverImportRows::Possible {
             self.clear(round);
         }
     }
@@ -268,7 +270,12 @@ impl SnapshotImport {
     }
 
     /// Handles an opened export at a peer.
-    pub(crate) fn opened<P: Payload>(&mut self, from: NodeId, opened: ExportOpened, round: &mut ImportContext<'_, P>) {
+    pub(crate) fn opened<P: Payload>(
+        &mut self,
+        from: NodeId,
+        opened: SnapshotExportResponse,
+        round: &mut ImportContext<'_, P>,
+    ) {
         let counter = round.tickets.own(opened.ticket);
         let ImportStage::Asking { from: asked, counter: expected, .. } = self.stage else { return };
         if asked != from || counter != Some(expected) {
@@ -296,7 +303,7 @@ impl SnapshotImport {
     }
 
     /// Handles a closed export at a peer.
-    pub(crate) fn gone<P: Payload>(&mut self, export: RemoteTicket, round: &mut ImportContext<'_, P>) {
+    pub(crate) fn gone<P: Payload>(&mut self, export: RemoteRequestId, round: &mut ImportContext<'_, P>) {
         self.followed.take_if(|followed| followed.export == export);
         if matches!(&self.stage, ImportStage::Pulling(pull) if pull.source.export == export && pull.names != ChunkRequestState::All)
         {
@@ -307,7 +314,7 @@ impl SnapshotImport {
     /// Accepts the next rows. Unrequested rows and rows of other snapshots are dropped.
     pub(crate) fn arrived<P: Payload>(
         &mut self,
-        export: RemoteTicket,
+        export: RemoteRequestId,
         chunk: SnapshotChunk,
         round: &mut ImportContext<'_, P>,
     ) {
@@ -319,14 +326,14 @@ impl SnapshotImport {
         pull.requests = 0;
         pull.after = chunk.rows.last().map(|row| row.named.name).or(pull.after);
         pull.names = match chunk.rest {
-            MoreRows::More => ChunkRequestState::Next,
-            MoreRows::Nothing => ChunkRequestState::All,
+            ChunkContinuation::More => ChunkRequestState::Next,
+            ChunkContinuation::Nothing => ChunkRequestState::All,
         };
         pull.chunks.push_back(IncompleteChunk {
             chunk,
             begun: 0,
             missing: BTreeSet::new(),
-            handed: HandoverState::NotYet,
+            handed: SnapshotHandoverState::NotYet,
         });
         self.advance(round);
     }
@@ -349,7 +356,8 @@ impl SnapshotImport {
             let waited = round.now.saturating_sub(pull.told_at);
             if waited >= round.config.export_ticks_max / 4 {
                 pull.told_at = round.now;
-                let needed = ExportNeeded { export: pull.source.export, after: pull.source.manifest.position.index };
+                let needed =
+                    SnapshotExportKeepAlive { export: pull.source.export, after: pull.source.manifest.position.index };
                 round.out.push(ExchangeEffect::Send {
                     to: pull.source.from,
                     message: ExchangeMessage::ExportNeeded(needed),
@@ -362,14 +370,16 @@ impl SnapshotImport {
     /// The state machine has stored the first chunk beside its state: the rows protect their blocks from now on.
     pub(crate) fn imported<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
-        let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == HandoverState::Over) else { return };
+        let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == SnapshotHandoverState::Over) else {
+            return;
+        };
         self.imported += filling.chunk.rows.len() as u64;
         let blocks = filling.chunk.rows.iter().filter(|row| row.named.length > 0).count() as u64;
         self.snapshot_blocks = filling.chunk.after.map_or(0, |_| self.snapshot_blocks) + blocks;
         // Without this call the ledger would keep a record of every block until the end of the grace period.
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
-        if filling.chunk.rest == MoreRows::Nothing && pull.has_gaps {
+        if filling.chunk.rest == ChunkContinuation::Nothing && pull.has_gaps {
             if self.failures.lost.first().is_none() {
                 return self.ask(round);
             }
@@ -379,7 +389,7 @@ impl SnapshotImport {
             self.stage = ImportStage::Resting { until };
             return;
         }
-        if filling.chunk.rest == MoreRows::Nothing {
+        if filling.chunk.rest == ChunkContinuation::Nothing {
             let source = pull.source.clone();
             round.out.push(ExchangeEffect::SealImport { manifest: source.manifest.clone() });
             self.stage = ImportStage::Sealing(source);
@@ -389,14 +399,14 @@ impl SnapshotImport {
     }
 
     /// Handles the end of sealing: the import is durable, or doesn't match its manifest.
-    pub(crate) fn sealed<P: Payload>(&mut self, outcome: SealOutcome, round: &mut ImportContext<'_, P>) {
+    pub(crate) fn sealed<P: Payload>(&mut self, outcome: SnapshotSealOutcome, round: &mut ImportContext<'_, P>) {
         let ImportStage::Sealing(source) = &self.stage else { return };
         match outcome {
-            SealOutcome::Whole => {
+            SnapshotSealOutcome::Whole => {
                 round.out.push(ExchangeEffect::SnapshotComplete { manifest: source.manifest.clone() });
                 self.stage = ImportStage::Complete(source.clone());
             }
-            SealOutcome::Broken => self.ask(round),
+            SnapshotSealOutcome::Broken => self.ask(round),
         }
     }
 
@@ -408,11 +418,11 @@ impl SnapshotImport {
             let from = source.from;
             let export = source.export;
             let last = position.index;
-            self.followed = Some(FollowedExport { from, export, durable: last, told: last, told_at: round.now });
+            self.followed = Some(RemoteSnapshotExport { from, export, durable: last, told: last, told_at: round.now });
             self.stage = ImportStage::Idle;
             round.out.extend(self.failures.lost.first().map(|name| ExchangeEffect::SnapshotStuck { name, position }));
             self.offer = None;
-            self.failures = ImportFailures::NONE;
+            self.failures = SnapshotImportFailures::NONE;
             self.clear(round);
         }
     }
@@ -422,7 +432,7 @@ impl SnapshotImport {
         if matches!(&self.stage, ImportStage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
             self.offer = None;
-            self.failures = ImportFailures::NONE;
+            self.failures = SnapshotImportFailures::NONE;
             self.clear(round);
         }
     }
@@ -459,7 +469,7 @@ impl SnapshotImport {
         {
             followed.told = followed.durable;
             followed.told_at = round.now;
-            let needed = ExportNeeded { export: followed.export, after: followed.durable };
+            let needed = SnapshotExportKeepAlive { export: followed.export, after: followed.durable };
             round.out.push(ExchangeEffect::Send { to: followed.from, message: ExchangeMessage::ExportNeeded(needed) });
         }
         let timeout = round.config.fetch_ticks_max;
@@ -521,7 +531,7 @@ impl SnapshotImport {
 
     fn clear<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.snapshot_blocks = 0;
-        self.leftovers = LeftoverRows::None;
+        self.leftovers = LeftoverImportRows::None;
         round.out.push(ExchangeEffect::ClearImport);
     }
 
@@ -530,9 +540,9 @@ impl SnapshotImport {
         self.abandon(round);
         let Some((from, least)) = self.offer else { return };
         let counter = round.tickets.draw();
-        let wanted = SnapshotWanted { ticket: round.tickets.remote(counter), least };
+        let wanted = SnapshotExportRequest { ticket: round.tickets.remote(counter), least };
         round.out.push(ExchangeEffect::Send { to: from, message: ExchangeMessage::SnapshotWanted(wanted) });
-        self.leftovers = LeftoverRows::Possible;
+        self.leftovers = LeftoverImportRows::Possible;
         self.stage = ImportStage::Asking { from, counter, asked_at: round.now };
     }
 
@@ -577,7 +587,7 @@ impl SnapshotImport {
             pull.names = ChunkRequestState::Asked { at: round.now };
             pull.told_at = round.now;
             pull.requests = pull.requests.saturating_add(1);
-            let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
+            let wanted = SnapshotChunkRequest { export: pull.source.export, after: pull.after };
             round
                 .out
                 .push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ChunkWanted(wanted) });
@@ -593,7 +603,7 @@ impl SnapshotImport {
                 filling.begun += 1;
                 let name = row.named.name;
                 round.ledger.lease(name, LeaseHolder::Transfer);
-                if !(round.is_left_out)(&row.block_refs) && round.ledger.presence(name) != LocalPresence::Durable {
+                if !(round.is_left_out)(&row.block_refs) && round.ledger.presence(name) != LocalBlockPresence::Durable {
                     filling.missing.insert(name);
                     missing += 1;
                     round.fetches.want(row.named, FetchPurpose::Snapshot);
@@ -602,11 +612,11 @@ impl SnapshotImport {
             }
         }
         if let Some(filling) = pull.chunks.front_mut()
-            && filling.handed == HandoverState::NotYet
+            && filling.handed == SnapshotHandoverState::NotYet
             && filling.begun == filling.chunk.rows.len()
             && filling.missing.is_empty()
         {
-            filling.handed = HandoverState::Over;
+            filling.handed = SnapshotHandoverState::Over;
             round.out.push(ExchangeEffect::ImportChunk { chunk: filling.chunk.clone() });
         }
     }
@@ -622,7 +632,7 @@ fn release<P: Payload>(filling: &IncompleteChunk, ledger: &mut BlockLedger<P>) {
 fn is_in_order(chunk: &SnapshotChunk) -> bool {
     let names = || chunk.after.iter().chain(chunk.rows.iter().map(|row| &row.named.name));
     names().zip(names().skip(1)).all(|(name, next)| name < next)
-        && (chunk.rest == MoreRows::Nothing || !chunk.rows.is_empty())
+        && (chunk.rest == ChunkContinuation::Nothing || !chunk.rows.is_empty())
 }
 
 /// The maximum number of chunks in memory: the first is being completed, the second has begun.

@@ -2,14 +2,14 @@
 
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::replication_lag::ReplicationLag;
 
 /// Current counts and bytes, with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExchangeStatus {
     /// The limits of the values below.
-    pub bounds: ExchangeConfig,
+    pub bounds: PayloadExchangeConfig,
     /// Names tracked by the exchange: in the log, leased, staged or being written. Independent of the size of the
     /// store.
     pub names: usize,
@@ -18,7 +18,7 @@ pub struct ExchangeStatus {
     /// Leases by holder.
     pub leases: LeaseCounts,
     /// Blocks stored or being written without an entry or a row, as far as they count towards
-    /// [`ExchangeConfig::staged_blocks_max`].
+    /// [`PayloadExchangeConfig::staged_blocks_max`].
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,
@@ -29,7 +29,7 @@ pub struct ExchangeStatus {
     /// Payload bytes of open puts.
     pub put_bytes: u64,
     /// The lanes to the peers.
-    pub lanes: Vec<LaneStatus>,
+    pub lanes: Vec<BulkLaneStatus>,
     /// Fetches in flight for the gate.
     pub gate_fetches: usize,
     /// Bytes of fetches for the gate.
@@ -72,7 +72,7 @@ pub struct ExchangeStatus {
     /// The lag of every member, known only at the leader; empty elsewhere.
     pub lags: Vec<ReplicationLag>,
     /// The progress of the sweep after start-up.
-    pub sweep: SweepStatus,
+    pub sweep: OrphanSweepStatus,
     /// Whether the store accepts writes.
     pub store: StoreStatus,
     /// The peers that report a full store.
@@ -102,7 +102,7 @@ impl LeaseCounts {
 
 /// The bulk lane to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LaneStatus {
+pub struct BulkLaneStatus {
     /// The peer.
     pub peer: NodeId,
     /// Bytes handed to the lane and not acknowledged yet.
@@ -127,7 +127,7 @@ pub enum SnapshotImportStatus {
 
 /// The progress of the sweep for orphans that earlier runs of the process left in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SweepStatus {
+pub enum OrphanSweepStatus {
     /// The sweep waits for the end of replay.
     Waiting,
     /// The sweep is listing the store.
@@ -142,7 +142,7 @@ pub enum StoreStatus {
     /// The store accepts writes.
     Working,
     /// A write failed for lack of space, and the store still [has no free
-    /// space](crate::payloads::Exchange::lacks_space).
+    /// space](crate::payloads::PayloadExchange::lacks_space).
     Full,
     /// Writes are in progress, but none has ended for a while.
     Stalled,

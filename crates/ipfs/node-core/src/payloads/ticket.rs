@@ -10,22 +10,22 @@ pub struct PutId(pub u64);
 ///
 /// The node chooses the number and never reuses it while the process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ProposalTicket(pub u64);
+pub struct PendingProposalId(pub u64);
 
 /// A read of a payload for a peer.
 ///
 /// The exchange chooses the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ServeTicket(pub u64);
+pub struct PeerReadId(pub u64);
 
 /// A snapshot exported to a peer.
 ///
 /// The exchange chooses the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ExportTicket(pub u64);
+pub struct SnapshotExportId(pub u64);
 
 /// Identifies a query about catalog rows.
 ///
 /// The exchange chooses the number, and ignores responses to outdated queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CheckTicket(pub u64);
+pub struct CatalogQueryId(pub u64);

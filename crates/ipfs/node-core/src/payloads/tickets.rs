@@ -1,15 +1,15 @@
 //! Issues tickets and recognises the tickets of the current process.
 
-use blockraft_types::{BootNonce, Incarnation, RemoteTicket};
+use blockraft_types::{BootNonce, Incarnation, RemoteRequestId};
 
 #[derive(Debug)]
-pub(crate) struct TicketIssuer {
+pub(crate) struct RequestIdAllocator {
     incarnation: Incarnation,
     boot: BootNonce,
     last: u64,
 }
 
-impl TicketIssuer {
+impl RequestIdAllocator {
     pub(crate) const fn new(incarnation: Incarnation, boot: BootNonce) -> Self {
         Self { incarnation, boot, last: 0 }
     }
@@ -20,13 +20,13 @@ impl TicketIssuer {
         self.last
     }
 
-    pub(crate) const fn remote(&self, counter: u64) -> RemoteTicket {
-        RemoteTicket { incarnation: self.incarnation, boot: self.boot, counter }
+    pub(crate) const fn remote(&self, counter: u64) -> RemoteRequestId {
+        RemoteRequestId { incarnation: self.incarnation, boot: self.boot, counter }
     }
 
     /// The counter of a ticket issued by this process. Late responses to an earlier process must not match current
     /// requests.
-    pub(crate) fn own(&self, ticket: RemoteTicket) -> Option<u64> {
+    pub(crate) fn own(&self, ticket: RemoteRequestId) -> Option<u64> {
         (ticket.incarnation == self.incarnation && ticket.boot == self.boot).then_some(ticket.counter)
     }
 }

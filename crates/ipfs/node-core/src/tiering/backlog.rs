@@ -4,14 +4,14 @@
 use blockraft_catalog::tiering::{BucketTier, TierPhase};
 use blockraft_types::NodeId;
 
-use crate::tiering::policy::{ColdPolicy, disk_bytes_for};
+use crate::tiering::policy::{TieringPolicy, disk_bytes_for};
 
 /// Whether queued blocks take up much of the local capacity, and `leader` is uploading them.
 ///
 /// The object store aborts a request that makes no progress, and the leader reports that failure. So no upload counts
 /// as too slow here.
 #[must_use]
-pub fn is_draining(policy: &ColdPolicy, tier: &BucketTier, leader: NodeId) -> bool {
+pub fn is_draining(policy: &TieringPolicy, tier: &BucketTier, leader: NodeId) -> bool {
     let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(disk_bytes_for(0)));
     let failure = tier.report_of(leader).and_then(|report| report.trouble.as_ref());
     (tier.phase == TierPhase::Attached && !tier.is_moving())

@@ -11,7 +11,7 @@
 mod survey;
 
 use blockraft_catalog::tiering::{
-    BackfillProgress, Checkpoint, CheckpointState, ColdChange, CommandPosition, HistoryChange, TierPhase,
+    BackfillProgress, Checkpoint, CheckpointState, CommandPosition, RestorePointHistoryChange, TierPhase, TieringChange,
 };
 use blockraft_objects::ErrorKind;
 use bytes::Bytes;
@@ -20,40 +20,40 @@ use tracing::{info, warn};
 use crate::packs::chunk;
 use crate::packs::layout::CATALOGS;
 use crate::packs::manifest::{self, BackupManifest};
-use crate::tiering::checkpoint::survey::CheckpointSurvey;
+use crate::tiering::checkpoint::survey::CheckpointCheckResult;
 use crate::tiering::draft::CheckpointDraft;
-use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::error::{DeferredErrors, TieringError};
 use crate::tiering::guard::DeleteGuard;
 use crate::tiering::parents::ParentManifests;
-use crate::tiering::point::{self, PointTimer};
+use crate::tiering::point::{self, RestorePointTimer};
 use crate::tiering::prefix::checkpoint_id;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointer {
     /// The newest checkpoint with its time. Clocks may differ, so the time at which this leader first saw the
     /// checkpoint is used if it is earlier.
     newest: Option<(CommandPosition, u64)>,
-    survey: CheckpointSurvey,
+    survey: CheckpointCheckResult,
     /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
     is_removal_blocked: bool,
     /// The consecutive checkpoints that each replaced a damaged one.
     repairs: u32,
     parents: ParentManifests,
-    points: PointTimer,
+    points: RestorePointTimer,
 }
 
 impl Checkpointer {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         trust_own_catalog(round)?;
         if round.tier.history.is_none() {
-            return point::change(round, HistoryChange::Keep).await.map(|_| 0);
+            return point::change(round, RestorePointHistoryChange::Keep).await.map(|_| 0);
         }
         let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {
             Ok(()) => self.remove_old(round).await?.end(),
             // An old object whose reads keep failing must not stop new restore points.
-            Err(error @ ColdError::Bucket(_)) => {
-                self.survey = CheckpointSurvey::default();
+            Err(error @ TieringError::Bucket(_)) => {
+                self.survey = CheckpointCheckResult::default();
                 Err(error)
             }
             Err(error) => return Err(error),
@@ -67,7 +67,7 @@ impl Checkpointer {
         removed.and(stored)
     }
 
-    async fn remove_old(&mut self, round: &TaskRound<'_>) -> Result<DeferredErrors, ColdError> {
+    async fn remove_old(&mut self, round: &TieringTaskRound<'_>) -> Result<DeferredErrors, TieringError> {
         let mut refusals = DeferredErrors::default();
         let is_old = |it: &&Checkpoint| is_dispensable(round, it) && !self.survey.keeps(round, it.begun);
         let old: Vec<_> = round.tier.checkpoints.iter().filter(is_old).collect();
@@ -79,7 +79,7 @@ impl Checkpointer {
         let guard = round.delete_guard().await;
         self.is_removal_blocked = guard.is_err();
         let guard = match guard {
-            Err(ColdError::Shared { .. }) => return Ok(refusals),
+            Err(TieringError::Shared { .. }) => return Ok(refusals),
             guard => guard?,
         };
         for checkpoint in old {
@@ -89,7 +89,7 @@ impl Checkpointer {
     }
 
     /// Stores a checkpoint or a restore point, if one is due. `age` is the seconds since the newest checkpoint.
-    async fn store(&mut self, round: &TaskRound<'_>, age: u64) -> Result<PauseBeats, ColdError> {
+    async fn store(&mut self, round: &TieringTaskRound<'_>, age: u64) -> Result<PauseBeats, TieringError> {
         if round.tier.backfill != BackfillProgress::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
         }
@@ -101,7 +101,7 @@ impl Checkpointer {
             round.work.tiering_state.note(TASK, Some(problem));
             // The request shows in every member's status until a checkpoint succeeds.
             if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
-                round.change(ColdChange::WantCheckpoint).await?;
+                round.change(TieringChange::WantCheckpoint).await?;
             }
         }
         if !self.is_due(round, age) && self.keep_points_up(round).await? {
@@ -118,7 +118,7 @@ impl Checkpointer {
     }
 
     /// Stores a restore point, if one is due. Returns false if there is no earlier state for the point to build on.
-    async fn keep_points_up(&mut self, round: &TaskRound<'_>) -> Result<bool, ColdError> {
+    async fn keep_points_up(&mut self, round: &TieringTaskRound<'_>) -> Result<bool, TieringError> {
         if self.points.is_due(round) {
             trust_own_catalog(round)?;
             let Some(parent) = self.parents.of_point(round).await? else { return Ok(false) };
@@ -127,15 +127,18 @@ impl Checkpointer {
         Ok(true)
     }
 
-    async fn create(&mut self, round: &TaskRound<'_>) -> Result<(CommandPosition, BackupManifest), ColdError> {
+    async fn create(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+    ) -> Result<(CommandPosition, BackupManifest), TieringError> {
         let mut prefix = round.prefix().await?;
         let is_full = self.survey.lacks_dump(round) || self.survey.has_old_spare(round);
         let parent = if is_full { None } else { self.parents.of_checkpoint(round).await? };
         round.allow_saving().await?;
         let lock_guard = round.work.queue_lock.lock().await;
-        let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
+        let begun = round.change(TieringChange::BeginCheckpoint(round.host.seconds())).await?;
         let (tier, _) = round.tier_now()?;
-        let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
+        let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(TieringError::Outdated)?;
         let mut draft = CheckpointDraft::take(round, checkpoint.time, parent.as_ref()).await?;
         drop(lock_guard);
         while let Some((key, bytes)) = draft.next_chunk(round).await? {
@@ -143,13 +146,13 @@ impl Checkpointer {
         }
         let CheckpointDraft { backup, through, .. } = draft;
 
-        round.change(ColdChange::CompleteCheckpoint(begun, through)).await?;
+        round.change(TieringChange::CompleteCheckpoint(begun, through)).await?;
         // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
         while let Err(error) = prefix.put_checked(&manifest::key(&backup.id), backup.encode()).await {
             pause_after(round, &error).await?;
             prefix = round.prefix().await.unwrap_or(prefix);
         }
-        round.change(ColdChange::PublishCheckpoint(begun)).await?;
+        round.change(TieringChange::PublishCheckpoint(begun)).await?;
         info!(id = backup.id, blocks = backup.blocks, is_full = parent.is_none(), "stored_checkpoint");
         if backup.lost_blocks > 0 {
             warn!(id = backup.id, lost = backup.lost_blocks, "checkpoint_lacks_lost_blocks");
@@ -161,23 +164,23 @@ impl Checkpointer {
     /// checkpoint.
     async fn put_chunk(
         &mut self,
-        round: &TaskRound<'_>,
+        round: &TieringTaskRound<'_>,
         key: &str,
         bytes: Bytes,
         is_first: bool,
-    ) -> Result<(), ColdError> {
+    ) -> Result<(), TieringError> {
         let since = round.host.now();
         loop {
             let put = async { round.prefix().await?.put_checked(key, bytes.clone()).await };
             match put.await {
                 Ok(()) if is_first => return Ok(()),
                 Ok(()) => break,
-                Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => return Err(error.into()),
+                Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused => return Err(error.into()),
                 Err(error) if round.has_passed(Some(since), round.policy.beat * OUTAGE_BEATS) => return Err(error),
                 Err(error) => pause_after(round, &error).await?,
             }
         }
-        let now = round.work.round(&[TierPhase::Attached])?.ok_or(ColdError::Outdated)?;
+        let now = round.work.round(&[TierPhase::Attached])?.ok_or(TieringError::Outdated)?;
         let failure = self.keep_points_up(&now).await.err();
         if failure.is_some() || self.survey.damage.is_none() {
             round.work.tiering_state.note(TASK, failure.map(|error| error.to_string()));
@@ -186,7 +189,7 @@ impl Checkpointer {
     }
 
     /// Whether a checkpoint is due. `age` is the seconds since the newest checkpoint.
-    fn is_due(&self, round: &TaskRound<'_>, age: u64) -> bool {
+    fn is_due(&self, round: &TieringTaskRound<'_>, age: u64) -> bool {
         let tier = &round.tier;
         let Some(newest) = tier.published().next_back() else {
             // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
@@ -201,12 +204,12 @@ impl Checkpointer {
 }
 
 /// Fails unless this member's catalog may be saved: a copy of a wrong catalog must not become the newest state.
-fn trust_own_catalog(round: &TaskRound<'_>) -> Result<(), ColdError> {
+fn trust_own_catalog(round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
     if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
 }
 
 /// Whether the checkpoint can be removed: it was abandoned, or there are enough newer ones.
-fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
+fn is_dispensable(round: &TieringTaskRound<'_>, checkpoint: &Checkpoint) -> bool {
     let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
     match checkpoint.state {
         CheckpointState::Open | CheckpointState::Dropped => true,
@@ -215,8 +218,12 @@ fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
     }
 }
 
-async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
-    round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
+async fn remove(
+    round: &TieringTaskRound<'_>,
+    guard: &DeleteGuard<'_>,
+    checkpoint: &Checkpoint,
+) -> Result<(), TieringError> {
+    round.change(TieringChange::DropCheckpoint(checkpoint.begun)).await?;
     if round.tier.owns(checkpoint.epoch) {
         let prefix = round.prefix().await?;
         let id = checkpoint_id(checkpoint);
@@ -232,11 +239,11 @@ async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Che
             }
         }
     }
-    round.change(ColdChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
+    round.change(TieringChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
 }
 
 /// Reports a failed request, and waits before the retry.
-async fn pause_after(round: &TaskRound<'_>, error: &ColdError) -> Result<(), ColdError> {
+async fn pause_after(round: &TieringTaskRound<'_>, error: &TieringError) -> Result<(), TieringError> {
     if !round.work.tiering_state.note(TASK, Some(error.to_string())) {
         warn!(chore = TASK, %error, "bucket_chore_failed");
     }

@@ -12,9 +12,9 @@ use blockraft_catalog::tiering::{BucketTier, CommandPosition, PackState};
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
 use crate::packs::manifest::{self, BackupManifest};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, checkpoint_id, object_of};
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::tiering_context::TieringTaskRound;
 
 impl BucketPrefix {
     /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
@@ -29,7 +29,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// A request failed, or the marker is missing.
-    pub async fn update_move_notice(&self, tier: &BucketTier) -> Result<(), ColdError> {
+    pub async fn update_move_notice(&self, tier: &BucketTier) -> Result<(), TieringError> {
         self.check_marker().await?;
         let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {
             return self.delete_unmarked(MOVE_NOTICE).await;
@@ -43,19 +43,19 @@ impl BucketPrefix {
 /// Fails unless this member can use the prefix of `moved`, and finds each needed object there with its length.
 ///
 /// A move that accepts data loss needs only the objects that can still be copied from the old prefix.
-pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(), ColdError> {
+pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> Result<(), TieringError> {
     let open = async {
         let copy = round.host.prefix(moved).await?;
         copy.refuse_rival().await.map(|()| copy)
     };
     let copy = match open.await {
-        Err(ColdError::TakenOver { key }) => {
+        Err(TieringError::TakenOver { key }) => {
             let (_, marker) = key.split_once('/').unwrap_or_default();
-            return Err(ColdError::Local(format!(
+            return Err(TieringError::Local(format!(
                 "another cluster owns the copied bucket prefix: use another prefix, or see `blockraft backup undo-takeover --help` ({marker})"
             )));
         }
-        Err(ColdError::Unmarked { key }) => return Err(ColdError::NotCopied { key }),
+        Err(TieringError::Unmarked { key }) => return Err(TieringError::NotCopied { key }),
         opened => opened?,
     };
     copy.probe(round.member.node(), round.host.random()).await?;
@@ -74,11 +74,11 @@ pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(
         prefixes.check_checkpoints(&round.tier).await
     };
     match compare.await {
-        Err(ColdError::NotCopied { key }) if accepts_loss => {
-            Err(ColdError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
+        Err(TieringError::NotCopied { key }) if accepts_loss => {
+            Err(TieringError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
         }
         // A failing bucket may still serve its marker.
-        Err(ColdError::Bucket(_)) if accepts_loss => prefixes.copy.check_marker().await,
+        Err(TieringError::Bucket(_)) if accepts_loss => prefixes.copy.check_marker().await,
         checked => checked,
     }
 }
@@ -89,7 +89,7 @@ struct ComparedPrefixes {
 }
 
 impl ComparedPrefixes {
-    async fn check_packs(&self, round: &TaskRound<'_>) -> Result<(), ColdError> {
+    async fn check_packs(&self, round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
         let packs = self.copy.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
         let indexes = self.copy.list(INDEXES, PackId::parse).await?;
         let mut after = CommandPosition::ZERO;
@@ -113,7 +113,7 @@ impl ComparedPrefixes {
         }
     }
 
-    async fn check_checkpoints(&self, tier: &BucketTier) -> Result<(), ColdError> {
+    async fn check_checkpoints(&self, tier: &BucketTier) -> Result<(), TieringError> {
         let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
         let point = tier.history.map(|history| history.newest.time).filter(|time| *time > 0);
         let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
@@ -151,10 +151,10 @@ impl ComparedPrefixes {
 
     /// Accepts that the copy lacks an object only if the old prefix is seen to lack it too, or has it with fewer than
     /// `length` bytes.
-    async fn excuse(&self, key: &str, length: u64) -> Result<(), ColdError> {
+    async fn excuse(&self, key: &str, length: u64) -> Result<(), TieringError> {
         match &self.old {
             Some(old) if old.read(key, length.saturating_sub(1)..length).await?.is_none() => old.check_marker().await,
-            Some(_) | None => Err(ColdError::NotCopied { key: key.to_owned() }),
+            Some(_) | None => Err(TieringError::NotCopied { key: key.to_owned() }),
         }
     }
 }

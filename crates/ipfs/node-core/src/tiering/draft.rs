@@ -1,7 +1,7 @@
 //! A checkpoint or restore point that is being uploaded: first its queued blocks, then the chunks of its catalog.
 
 use blockraft_catalog::tiering::{CommandPosition, TieredBlock};
-use blockraft_catalog::{CatalogState, RowError};
+use blockraft_catalog::{CatalogState, ReadRowError};
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
@@ -9,17 +9,17 @@ use futures::{StreamExt, TryStreamExt};
 
 use crate::packs::chunk;
 use crate::packs::manifest::{self, BackupManifest};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::gather::{ASKED_MAX, PackBatcher};
 use crate::tiering::host::CheckpointPart;
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::tiering_context::TieringTaskRound;
 
 pub(crate) struct CheckpointDraft {
     /// The manifest, with the chunks so far.
     pub(crate) backup: BackupManifest,
     /// No later pack holds a block of the state.
     pub(crate) through: CommandPosition,
-    parts: BoxStream<'static, Result<CheckpointPart, RowError>>,
+    parts: BoxStream<'static, Result<CheckpointPart, ReadRowError>>,
     pages: Vec<u8>,
     chunk_bytes_max: usize,
 }
@@ -28,10 +28,10 @@ impl CheckpointDraft {
     /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
     /// catalog is an increment over `parent`, or a full dump if there is no parent. The caller holds `queue_lock`.
     pub(crate) async fn take(
-        round: &TaskRound<'_>,
+        round: &TieringTaskRound<'_>,
         time: u64,
         parent: Option<&BackupManifest>,
-    ) -> Result<Self, ColdError> {
+    ) -> Result<Self, TieringError> {
         let hold = round.member.hold_log();
         let parts = parent.map_or_else(|| round.member.view(), |it| round.member.view_since(it.position.index));
         let mut parts = parts.fuse().boxed();
@@ -39,7 +39,7 @@ impl CheckpointDraft {
         let mut through = CommandPosition::ZERO;
         let mut lost = 0;
         let first_page = loop {
-            match parts.try_next().await?.ok_or(ColdError::Outdated)? {
+            match parts.try_next().await?.ok_or(TieringError::Outdated)? {
                 CheckpointPart::Queued(blocks) => {
                     let batches: Vec<_> = blocks.into_iter().filter_map(|block| open.push(round, block)).collect();
                     for batch in batches {
@@ -56,10 +56,10 @@ impl CheckpointDraft {
         let (tier, _) = round.tier_now()?;
         let is_parent_gone = parent.zip(tier.history).is_some_and(|(it, history)| it.base() < history.oldest.base);
         if tier.history.is_some() && tier.checkpoint_time != time || is_parent_gone {
-            return Err(ColdError::Outdated);
+            return Err(TieringError::Outdated);
         }
 
-        let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
+        let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(TieringError::Outdated)?;
         let id = manifest::id(time, tier.epoch.0);
         let cluster = round.member.cluster().to_string();
         let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
@@ -75,7 +75,10 @@ impl CheckpointDraft {
     }
 
     /// The key and the bytes of the next chunk, which the caller has to store.
-    pub(crate) async fn next_chunk(&mut self, round: &TaskRound<'_>) -> Result<Option<(String, Bytes)>, ColdError> {
+    pub(crate) async fn next_chunk(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+    ) -> Result<Option<(String, Bytes)>, TieringError> {
         let mut pages = core::mem::take(&mut self.pages);
         while let Some(CheckpointPart::Page(page)) = self.parts.try_next().await? {
             let page = chunk::frame(&page.encode());
@@ -96,16 +99,20 @@ impl CheckpointDraft {
 }
 
 /// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
-async fn pack_all(round: &TaskRound<'_>, blocks: &[TieredBlock], lost: &mut u64) -> Result<CommandPosition, ColdError> {
+async fn pack_all(
+    round: &TieringTaskRound<'_>,
+    blocks: &[TieredBlock],
+    lost: &mut u64,
+) -> Result<CommandPosition, TieringError> {
     let (pack, lacking) = round.pack(blocks).await?;
     for group in lacking.chunks(ASKED_MAX) {
         for block in group {
             // The hold on the log has ended, and the next checkpoint lacks the block.
-            round.host.rows().visible(&block.name)?.value.ok_or(ColdError::Outdated)?;
+            round.host.rows().visible(&block.name)?.value.ok_or(TieringError::Outdated)?;
         }
         let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;
         if let Some((block, _)) = group.iter().zip(are_lost).find(|(_, is_lost)| !is_lost) {
-            return Err(ColdError::NoCopy { name: block.name });
+            return Err(TieringError::NoCopy { name: block.name });
         }
     }
     *lost += lacking.len() as u64;

@@ -1,14 +1,14 @@
 //! Why work on a bucket failed.
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_catalog::RowError;
+use blockraft_catalog::ReadRowError;
 use blockraft_objects::{ErrorKind, ObjectError};
 use thiserror::Error;
 
 /// Why work on a bucket failed. No failure loses a block, and all work may be repeated.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum ColdError {
+pub enum TieringError {
     /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] ObjectError),
@@ -107,7 +107,7 @@ pub enum ColdError {
 /// stop the work on others.
 #[derive(Debug, Default)]
 pub(crate) struct DeferredErrors {
-    first: Option<ColdError>,
+    first: Option<TieringError>,
     count: usize,
 }
 
@@ -115,8 +115,8 @@ impl DeferredErrors {
     /// Runs `work`, unless so many requests were refused that the access key is the likely cause.
     pub(crate) async fn attempt<T>(
         &mut self,
-        work: impl Future<Output = Result<T, ColdError>>,
-    ) -> Result<(), ColdError> {
+        work: impl Future<Output = Result<T, TieringError>>,
+    ) -> Result<(), TieringError> {
         if self.count >= REFUSALS_MAX {
             return Ok(());
         }
@@ -131,18 +131,18 @@ impl DeferredErrors {
     }
 
     /// Fails with the first refusal.
-    pub(crate) fn end(self) -> Result<(), ColdError> {
+    pub(crate) fn end(self) -> Result<(), TieringError> {
         self.first.map_or(Ok(()), Err)
     }
 }
 
-fn is_refusal(error: &ColdError) -> bool {
-    matches!(error, ColdError::Shared { .. })
-        || matches!(error, ColdError::Bucket(it) if it.kind() == ErrorKind::Refused)
+fn is_refusal(error: &TieringError) -> bool {
+    matches!(error, TieringError::Shared { .. })
+        || matches!(error, TieringError::Bucket(it) if it.kind() == ErrorKind::Refused)
 }
 
-impl From<RowError> for ColdError {
-    fn from(error: RowError) -> Self {
+impl From<ReadRowError> for TieringError {
+    fn from(error: ReadRowError) -> Self {
         Self::Local(error.to_string())
     }
 }

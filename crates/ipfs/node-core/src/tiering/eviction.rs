@@ -16,16 +16,16 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::ListedBlock;
 use blockraft_catalog::tiering::{CommandPosition, PackRecord};
-use blockraft_catalog::{DagNodeId, RowError};
+use blockraft_catalog::{DagNodeId, ReadRowError};
 use blockraft_types::LogIndex;
 use futures::FutureExt;
 use futures::future::{Either, select};
 
 use crate::tiering::access_times::EvictionRank;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringCatalog;
 use crate::tiering::policy::disk_bytes_for;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
@@ -51,7 +51,7 @@ struct PackPresence {
 }
 
 impl Evictor {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let Some((high, low)) = round.policy.eighths(5).zip(round.policy.eighths(4)) else { return Ok(IDLE) };
         let tiering_state = &round.work.tiering_state;
         let begun = round.host.now();
@@ -92,13 +92,13 @@ impl Evictor {
 }
 
 /// The time after which the store is measured again even if nothing calls for it.
-fn recount(round: &TaskRound<'_>, rest: Duration) -> Duration {
+fn recount(round: &TieringTaskRound<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
 /// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the byte
 /// count in the `TieringState`.
-async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), ColdError> {
+async fn measure(round: &TieringTaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), TieringError> {
     let counted = round.work.tiering_state.local_bytes();
     let mut bytes = 0;
     let mut ranks = EvictableBytes::default();
@@ -119,7 +119,7 @@ async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, Evict
 
 /// Requests a log compaction, and waits a while for it. Returns the last entry whose copies may now be evicted, at most
 /// `through`.
-async fn compact(round: &TaskRound<'_>, through: LogIndex) -> Result<LogIndex, ColdError> {
+async fn compact(round: &TieringTaskRound<'_>, through: LogIndex) -> Result<LogIndex, TieringError> {
     let mut compacted = round.member.want_compaction(through).await?;
     for _ in 0..COMPACTION_BEATS {
         if through <= compacted {
@@ -132,7 +132,7 @@ async fn compact(round: &TaskRound<'_>, through: LogIndex) -> Result<LogIndex, C
 }
 
 /// Evicts the copies up to the rank `last` that no entry after `through` needs.
-async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> Result<(), ColdError> {
+async fn evict(round: &TieringTaskRound<'_>, last: EvictionRank, through: LogIndex) -> Result<(), TieringError> {
     let mut after = None;
     let mut presence = PackPresence::default();
     loop {
@@ -166,10 +166,10 @@ async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> 
 
 /// The evictable copies that no entry after `through` needs, each with the entry that needs it.
 async fn ranked(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     copies: Vec<ListedBlock>,
     through: LogIndex,
-) -> Result<Vec<(ListedBlock, LogIndex, EvictionRank)>, ColdError> {
+) -> Result<Vec<(ListedBlock, LogIndex, EvictionRank)>, TieringError> {
     let tiering_state = Arc::clone(&round.work.tiering_state);
     let ranking = round.host.scan(move |rows| {
         let mut ranked = Vec::new();
@@ -185,7 +185,7 @@ async fn ranked(
 }
 
 /// Whether a pin has found links in the block.
-fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, RowError> {
+fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, ReadRowError> {
     for codec in rows.block_refs(&multihash)?.value.into_iter().flat_map(|block_refs| block_refs.linked) {
         if rows.links(&DagNodeId { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
             return Ok(true);
@@ -194,12 +194,15 @@ fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, RowErr
     Ok(false)
 }
 
-async fn evictable(round: &TaskRound<'_>, copies: &[ListedBlock]) -> Result<Vec<Option<LogIndex>>, ColdError> {
+async fn evictable(
+    round: &TieringTaskRound<'_>,
+    copies: &[ListedBlock],
+) -> Result<Vec<Option<LogIndex>>, TieringError> {
     let copies = copies.to_vec();
     round.host.scan(move |rows| needs(rows, &copies)).await
 }
 
-fn needs(rows: &TieringCatalog, copies: &[ListedBlock]) -> Result<Vec<Option<LogIndex>>, RowError> {
+fn needs(rows: &TieringCatalog, copies: &[ListedBlock]) -> Result<Vec<Option<LogIndex>>, ReadRowError> {
     let names: Vec<Multihash> = copies.iter().map(|copy| copy.multihash).collect();
     rows.evictable(&names)
 }
@@ -208,9 +211,9 @@ impl PackPresence {
     /// The copies that may be evicted: all except those whose packs are missing from the bucket.
     async fn dispensable(
         &mut self,
-        round: &TaskRound<'_>,
+        round: &TieringTaskRound<'_>,
         copies: Vec<ListedBlock>,
-    ) -> Result<Vec<ListedBlock>, ColdError> {
+    ) -> Result<Vec<ListedBlock>, TieringError> {
         let located = round.host.scan(move |rows| {
             copies.into_iter().map(|copy| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
         });
@@ -225,7 +228,7 @@ impl PackPresence {
     }
 
     /// Whether the bucket reports the pack as missing. Fails if the whole prefix is gone.
-    async fn lacks(&mut self, round: &TaskRound<'_>, pack: &PackRecord) -> Result<bool, ColdError> {
+    async fn lacks(&mut self, round: &TieringTaskRound<'_>, pack: &PackRecord) -> Result<bool, TieringError> {
         if !self.has_failed && !self.is_there.contains_key(&pack.id) {
             let asking = async { round.prefix().await?.has(pack).await }.boxed();
             match select(asking, round.member.sleep(round.policy.beat * RESPONSE_BEATS)).await {
@@ -235,7 +238,7 @@ impl PackPresence {
                     }
                     self.is_there.insert(pack.id, is_there);
                 }
-                Either::Left((Err(error @ (ColdError::Unmarked { .. } | ColdError::TakenOver { .. })), _)) => {
+                Either::Left((Err(error @ (TieringError::Unmarked { .. } | TieringError::TakenOver { .. })), _)) => {
                     return Err(error);
                 }
                 Either::Left((Err(_), _)) | Either::Right(_) => self.has_failed = true,

@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_catalog::tiering::{BucketTier, CheckpointState, CommandPosition, HistoryChange, RestorePoint};
+use blockraft_catalog::tiering::{
+    BucketTier, CheckpointState, CommandPosition, RestorePoint, RestorePointHistoryChange,
+};
 
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest;
-use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::error::{DeferredErrors, TieringError};
 use crate::tiering::parents::read_manifest;
 use crate::tiering::point;
 use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
 use crate::tiering::retention_clock::RetentionClock;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct PointExpirer {
+pub(crate) struct RestorePointExpirer {
     /// The newest point at the last listing, and the id of the first point that was within the period.
     listed: Option<(CommandPosition, Option<String>)>,
     /// The oldest base and the checkpoints at the last removal of chunks.
@@ -22,8 +24,8 @@ pub(crate) struct PointExpirer {
     clock: Option<RetentionClock>,
 }
 
-impl PointExpirer {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+impl RestorePointExpirer {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
         let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
         let clock = self.clock.get_or_insert(RetentionClock::new(history.newest.time));
@@ -49,7 +51,7 @@ impl PointExpirer {
 }
 
 /// Expires the points that aren't needed to restore any time from `since` on. Returns the id of the first later point.
-pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<String>, ColdError> {
+pub(crate) async fn expire(round: &TieringTaskRound<'_>, since: u64) -> Result<Option<String>, TieringError> {
     let Some(history) = round.tier.history else { return Ok(None) };
     let prefix = round.prefix().await?;
     let id = |time| manifest::id(time, round.tier.epoch.0);
@@ -67,13 +69,13 @@ pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<S
     let refusals = remove(round, expired).await?;
     if oldest != history.oldest {
         round.delete_guard().await?;
-        point::change(round, HistoryChange::Expire(oldest)).await?;
+        point::change(round, RestorePointHistoryChange::Expire(oldest)).await?;
     }
     refusals.end().map(|()| next)
 }
 
 /// The keys of this epoch's chunks that are older than the base of all points, and aren't a layer of a checkpoint.
-pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> Result<Vec<String>, ColdError> {
+pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> Result<Vec<String>, TieringError> {
     let Some(history) = tier.history else { return Ok(Vec::new()) };
     let base = manifest::id(history.oldest.base, tier.epoch.0);
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
@@ -104,7 +106,7 @@ fn own_id(tier: &BucketTier, name: &str) -> Option<String> {
     manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
 }
 
-async fn remove(round: &TaskRound<'_>, keys: Vec<String>) -> Result<DeferredErrors, ColdError> {
+async fn remove(round: &TieringTaskRound<'_>, keys: Vec<String>) -> Result<DeferredErrors, TieringError> {
     let mut refusals = DeferredErrors::default();
     for key in keys {
         refusals.attempt(round.delete_guard().await?.delete(&key)).await?;

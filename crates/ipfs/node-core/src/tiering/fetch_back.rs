@@ -8,10 +8,10 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::tiering::{CommandPosition, TieredBlock};
 use futures::future::try_join_all;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::gather::spans;
 use crate::tiering::prefix::BucketPrefix;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct BlockFetcher {
@@ -21,13 +21,13 @@ pub(crate) struct BlockFetcher {
 }
 
 impl BlockFetcher {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let since = round.tier.since;
         if *round.work.fetched_back.lock() == Some(since) {
             return Ok(IDLE);
         }
         if !round.policy.has_space_for(&round.host.rows().state()) {
-            return Err(ColdError::NoSpace);
+            return Err(TieringError::NoSpace);
         }
         // Otherwise a power cut could take the catalog back to a state that allows evictions.
         if round.member.want_compaction(since.index()).await? < since.index() {
@@ -49,7 +49,7 @@ impl BlockFetcher {
             }
         }
         if let Some(name) = lacking {
-            return Err(ColdError::NoCopy { name });
+            return Err(TieringError::NoCopy { name });
         }
         *round.work.fetched_back.lock() = Some(since);
         Ok(IDLE)
@@ -58,10 +58,10 @@ impl BlockFetcher {
 
 /// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
 pub(crate) async fn fetch_pack(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     prefix: &mut Option<BucketPrefix>,
     id: CommandPosition,
-) -> Result<Option<Multihash>, ColdError> {
+) -> Result<Option<Multihash>, TieringError> {
     let mut after = None;
     let mut lacking = None;
     loop {

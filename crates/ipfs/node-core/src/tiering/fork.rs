@@ -13,14 +13,14 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::tiering::{BucketTier, Epoch};
+use blockraft_catalog::tiering::{BucketTier, ClusterHistoryEpoch};
 use bytes::Bytes;
 
 use crate::packs::chunk;
 use crate::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, epoch_of};
 
 impl BucketPrefix {
@@ -30,7 +30,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// A request to the bucket failed.
-    pub async fn later_state(&self, tier: &BucketTier) -> Result<Option<String>, ColdError> {
+    pub async fn later_state(&self, tier: &BucketTier) -> Result<Option<String>, TieringError> {
         let forks = self.forks(tier).await?;
         let is_later = |id: &String| {
             let fork = forks.iter().find(|fork| epoch_of(fork) == epoch_of(id)).or(forks.first());
@@ -53,12 +53,12 @@ impl BucketPrefix {
     }
 
     /// Records that `epoch` continues the state `id`.
-    pub(crate) async fn note_fork(&self, id: &str, epoch: Epoch) -> Result<(), ColdError> {
+    pub(crate) async fn note_fork(&self, id: &str, epoch: ClusterHistoryEpoch) -> Result<(), TieringError> {
         self.put(&fork_key(id, epoch.0), Bytes::from_static(NOTICE)).await
     }
 
     /// Records a forced recovery or an adoption that `tier` has applied.
-    pub(crate) async fn update_notices(&self, tier: &BucketTier) -> Result<(), ColdError> {
+    pub(crate) async fn update_notices(&self, tier: &BucketTier) -> Result<(), TieringError> {
         if let Some(id) = recovered_state(tier).filter(|_| tier.is_in_doubt) {
             self.note_fork(&id, tier.epoch).await?;
         }
@@ -68,13 +68,13 @@ impl BucketPrefix {
         Ok(())
     }
 
-    pub(crate) async fn has_adopted(&self, epoch: Epoch) -> Result<bool, ColdError> {
+    pub(crate) async fn has_adopted(&self, epoch: ClusterHistoryEpoch) -> Result<bool, TieringError> {
         Ok(self.read(&adoption_key(epoch.0), 0..1).await?.is_some())
     }
 
     /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
     /// last adoption.
-    async fn forks(&self, tier: &BucketTier) -> Result<Vec<String>, ColdError> {
+    async fn forks(&self, tier: &BucketTier) -> Result<Vec<String>, TieringError> {
         let mut notices = origins(self.list(FORKS, parse_fork).await?.into_keys());
         let mut forks = Vec::from_iter(notices.remove(&tier.epoch.0).or_else(|| recovered_state(tier)));
         while let Some(epoch) = forks.last().map(String::as_str).and_then(epoch_of)

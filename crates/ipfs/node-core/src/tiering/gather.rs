@@ -4,9 +4,9 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::tiering::{BlockTotals, CommandPosition, TieredBlock};
 use futures::future::join_all;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, pack_key};
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::tiering_context::TieringTaskRound;
 use crate::tiering::upload::{PackBuffer, PackUploader, ReservedPack};
 
 /// Divides blocks into packs.
@@ -17,14 +17,14 @@ pub(crate) struct PackBatcher {
 }
 
 /// A pack before the upload, and the blocks that had no good copy.
-pub(crate) struct GatheredPack {
+pub(crate) struct PackAwaitingUpload {
     pub(crate) reserved: Option<ReservedPack>,
     pub(crate) lacking: Vec<TieredBlock>,
 }
 
 impl PackBatcher {
     /// Adds a block. Returns the earlier blocks once a pack is full.
-    pub(crate) fn push(&mut self, round: &TaskRound<'_>, block: TieredBlock) -> Option<Vec<TieredBlock>> {
+    pub(crate) fn push(&mut self, round: &TieringTaskRound<'_>, block: TieredBlock) -> Option<Vec<TieredBlock>> {
         let full = PackUploader::is_full(&round.policy, self.amount, block.length).then(|| self.take());
         self.blocks.push(block);
         self.amount.add(block.length);
@@ -32,7 +32,7 @@ impl PackBatcher {
     }
 
     /// Whether the pack has no space for another block.
-    pub(crate) fn is_full(&self, round: &TaskRound<'_>) -> bool {
+    pub(crate) fn is_full(&self, round: &TieringTaskRound<'_>) -> bool {
         PackUploader::is_full(&round.policy, self.amount, 0)
     }
 
@@ -41,14 +41,14 @@ impl PackBatcher {
     }
 }
 
-impl TaskRound<'_> {
+impl TieringTaskRound<'_> {
     /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
     pub(crate) async fn pack(
         &self,
         blocks: &[TieredBlock],
-    ) -> Result<(Option<CommandPosition>, Vec<TieredBlock>), ColdError> {
+    ) -> Result<(Option<CommandPosition>, Vec<TieredBlock>), TieringError> {
         let prefix = self.prefix().await?;
-        let GatheredPack { reserved, lacking } = self.gather(&prefix, blocks).await?;
+        let PackAwaitingUpload { reserved, lacking } = self.gather(&prefix, blocks).await?;
         let Some(reserved) = reserved else { return Ok((None, lacking)) };
         Ok((Some(reserved.upload(self.host, &self.tier, &prefix).await?), lacking))
     }
@@ -58,7 +58,7 @@ impl TaskRound<'_> {
         &self,
         prefix: &BucketPrefix,
         blocks: &[TieredBlock],
-    ) -> Result<GatheredPack, ColdError> {
+    ) -> Result<PackAwaitingUpload, TieringError> {
         let mut pack_buffer = PackBuffer::new(blocks.iter().map(|block| block.length));
         let mut lacking = Vec::new();
         for span in spans(blocks) {
@@ -67,7 +67,7 @@ impl TaskRound<'_> {
             pack_buffer.extend(copies.into_iter().flatten());
         }
         let reserved = self.work.uploader.reserve(self.host, &self.tier, pack_buffer, self.seen).await?;
-        Ok(GatheredPack { reserved, lacking })
+        Ok(PackAwaitingUpload { reserved, lacking })
     }
 
     /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` says whether a block of an
@@ -77,7 +77,7 @@ impl TaskRound<'_> {
         prefix: &BucketPrefix,
         span: &[TieredBlock],
         has_lost: bool,
-    ) -> Result<Vec<Option<Block>>, ColdError> {
+    ) -> Result<Vec<Option<Block>>, TieringError> {
         let names: Vec<Multihash> = span.iter().map(|block| block.name).collect();
         let mut copies = self.member.copies(&names).await?;
         let missing = |copies: &[Option<Block>]| -> Vec<(usize, TieredBlock)> {
@@ -113,7 +113,7 @@ impl TaskRound<'_> {
         &self,
         prefix: &BucketPrefix,
         span: &[TieredBlock],
-    ) -> Result<Vec<Option<Block>>, ColdError> {
+    ) -> Result<Vec<Option<Block>>, TieringError> {
         let id = span.first().and_then(|block| block.pack);
         let Some(pack) = id.map(|id| self.host.rows().pack(id)).transpose()?.and_then(|pack| pack.value) else {
             return Ok(vec![None; span.len()]);
@@ -131,7 +131,7 @@ impl TaskRound<'_> {
         prefix: &BucketPrefix,
         key: &str,
         span: &[TieredBlock],
-    ) -> Result<Vec<Option<Block>>, ColdError> {
+    ) -> Result<Vec<Option<Block>>, TieringError> {
         let blocks: Vec<_> = span.iter().map(|block| (block.name, block.at, block.length)).collect();
         let start = blocks.iter().map(|(_, at, _)| *at).min().unwrap_or(0);
         let end = blocks.iter().map(|(_, at, length)| at.saturating_add(u64::from(*length))).max().unwrap_or(0);

@@ -24,42 +24,42 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{BucketTier, Epoch};
+use blockraft_catalog::tiering::{BucketTier, ClusterHistoryEpoch};
 use futures::future::try_join4;
 
 use crate::packs::forks::adoption_key;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::ownership::PrefixOwnership;
 use crate::tiering::prefix::{BucketPrefix, epoch_of, unless_absent};
 use crate::tiering::replacement::ReplacementMarker;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 /// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
 /// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.
 pub(crate) struct DeleteGuard<'a> {
-    round: &'a TaskRound<'a>,
+    round: &'a TieringTaskRound<'a>,
     prefix: BucketPrefix,
 }
 
 impl DeleteGuard<'_> {
     /// Renews the proof if it has expired. The marker is read every time, because a takeover doesn't wait for that.
-    pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), TieringError> {
         self.round.allow_deletes().await?;
         self.prefix.check_marker().await?;
         unless_absent(self.prefix.store.delete(&self.prefix.path(key)).await)
     }
 }
 
-impl TaskRound<'_> {
-    pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, ColdError> {
+impl TieringTaskRound<'_> {
+    pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, TieringError> {
         self.allow_deletes().await?;
         Ok(DeleteGuard { round: self, prefix: self.prefix().await? })
     }
 
     /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
-    pub(crate) async fn allow_saving(&self) -> Result<(), ColdError> {
+    pub(crate) async fn allow_saving(&self) -> Result<(), TieringError> {
         match self.ownership(PROOF_BEATS).await? {
             PrefixOwnership::Sole | PrefixOwnership::Shared(_) => Ok(()),
             PrefixOwnership::Replaced(error) => Err(error),
@@ -67,24 +67,24 @@ impl TaskRound<'_> {
     }
 
     /// Checks the prefix, however recent the member's last result is.
-    pub(crate) async fn check_prefix(&self) -> Result<(), ColdError> {
+    pub(crate) async fn check_prefix(&self) -> Result<(), TieringError> {
         self.ownership(0).await.map(drop)
     }
 
-    async fn allow_deletes(&self) -> Result<(), ColdError> {
+    async fn allow_deletes(&self) -> Result<(), TieringError> {
         self.trust_catalog()?;
         self.ownership(PROOF_BEATS).await?.require_sole()
     }
 
     /// The result of a check that ended at most `age_max` beats ago.
-    async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, ColdError> {
+    async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, TieringError> {
         let _turn = self.work.check_lock.lock().await;
         let known = &self.work.tiering_state.ownership;
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
                 PrefixOwnership::Sole => age_max,
                 // This check ends at the missing marker, so it is cheap.
-                PrefixOwnership::Replaced(ColdError::TakenOver { .. }) => 0,
+                PrefixOwnership::Replaced(TieringError::TakenOver { .. }) => 0,
                 PrefixOwnership::Shared(_) | PrefixOwnership::Replaced(_) => age_max.min(PROOF_BEATS),
             };
             if !self.has_passed(Some(time), self.policy.beat * age_max) {
@@ -92,7 +92,7 @@ impl TaskRound<'_> {
             }
         }
         let ownership = match check(self).await {
-            Err(error @ ColdError::TakenOver { .. }) => PrefixOwnership::Replaced(error),
+            Err(error @ TieringError::TakenOver { .. }) => PrefixOwnership::Replaced(error),
             checked => checked?,
         };
         // A round from before a move must not overwrite the result for the new prefix.
@@ -105,15 +105,15 @@ impl TaskRound<'_> {
 /// Every member checks the prefix for itself: at startup, when the members' failures have changed, when its result differs
 /// from the cluster's [`ReplacementMarker`], and otherwise rarely. It then updates that record.
 #[derive(Debug, Default)]
-pub(crate) struct OwnershipWatcher {
+pub(crate) struct PrefixOwnershipWatcher {
     /// The failures that the members had reported at the time of the last check.
     failures: Vec<Label>,
     /// Whether the cluster was marked as replaced in the last round.
     saw_record: bool,
 }
 
-impl OwnershipWatcher {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+impl PrefixOwnershipWatcher {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let tier = &round.tier;
         let known = &round.work.tiering_state.ownership;
         let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
@@ -129,7 +129,7 @@ impl OwnershipWatcher {
         }
         self.saw_record = is_recorded;
         // The check has found an unknown state, and needs a leader to find out which cluster saved it.
-        if matches!(ownership, Err(ColdError::Cluster(_) | ColdError::Outdated)) {
+        if matches!(ownership, Err(TieringError::Cluster(_) | TieringError::Outdated)) {
             return Ok(1);
         }
         let updated = match (is_recorded, found_replaced()) {
@@ -150,7 +150,7 @@ impl OwnershipWatcher {
     }
 }
 
-async fn check(round: &TaskRound<'_>) -> Result<PrefixOwnership, ColdError> {
+async fn check(round: &TieringTaskRound<'_>) -> Result<PrefixOwnership, TieringError> {
     let prefix = round.prefix().await?;
     let list = async |name| Ok(prefix.list(name, manifest::parse_id).await?);
     let ((), rival, checkpoints, points) =
@@ -164,10 +164,10 @@ async fn check(round: &TaskRound<'_>) -> Result<PrefixOwnership, ColdError> {
         (tier, _) = round.tier_now()?;
     }
     if let Some(id) = newer_state(&tier, ids()) {
-        return Ok(PrefixOwnership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+        return Ok(PrefixOwnership::Replaced(TieringError::NewerHistory { id: id.clone() }));
     }
     Ok(match (recovered_elsewhere(round, &tier, &prefix, &checkpoints).await?, rival) {
-        (PrefixOwnership::Sole, Some(key)) => PrefixOwnership::Shared(ColdError::Shared { key }),
+        (PrefixOwnership::Sole, Some(key)) => PrefixOwnership::Shared(TieringError::Shared { key }),
         (ownership, _) => ownership,
     })
 }
@@ -178,7 +178,7 @@ fn newer_state<'a>(tier: &BucketTier, ids: impl Iterator<Item = &'a String>) -> 
     ids.filter(|id| epoch_of(id) == Some(tier.epoch)).filter(|id| last_begun < **id).min()
 }
 
-fn unknown_epoch(tier: &BucketTier, id: &str) -> Option<Epoch> {
+fn unknown_epoch(tier: &BucketTier, id: &str) -> Option<ClusterHistoryEpoch> {
     epoch_of(id).filter(|epoch| !tier.owns(*epoch) && !tier.former.contains(epoch))
 }
 
@@ -187,11 +187,11 @@ fn unknown_epoch(tier: &BucketTier, id: &str) -> Option<Epoch> {
 /// That cluster replaces this one only once it has adopted the prefix. Until then, the recovery may be a rehearsal or a
 /// mistake.
 async fn recovered_elsewhere(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     tier: &BucketTier,
     prefix: &BucketPrefix,
     checkpoints: &BTreeMap<String, u64>,
-) -> Result<PrefixOwnership, ColdError> {
+) -> Result<PrefixOwnership, TieringError> {
     let mut ownership = PrefixOwnership::Sole;
     for (id, length) in checkpoints {
         let Some(epoch) = unknown_epoch(tier, id) else { continue };
@@ -201,9 +201,9 @@ async fn recovered_elsewhere(
             let states = format!("{MANIFESTS}/*-{0:08x} and {POINTS}/*-{0:08x}", epoch.0);
             if prefix.has_adopted(epoch).await? {
                 let keys = format!("{}, {states}", adoption_key(epoch.0));
-                return Ok(PrefixOwnership::Replaced(ColdError::Adopted { keys }));
+                return Ok(PrefixOwnership::Replaced(TieringError::Adopted { keys }));
             }
-            ownership = PrefixOwnership::Shared(ColdError::Shared { key: states });
+            ownership = PrefixOwnership::Shared(TieringError::Shared { key: states });
         }
     }
     Ok(ownership)

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, Page};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::tiering::{BucketTier, ColdChange, ColdCommand, CommandPosition, TieredBlock};
-use blockraft_catalog::{CatalogExport, CatalogReader, ReferenceChange, RowError, Table};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, TieredBlock, TieringChange, TieringCommand};
+use blockraft_catalog::{CatalogExport, CatalogReader, ReadRowError, ReferenceChange, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
 use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
 
-use crate::tiering::error::ColdError;
-use crate::tiering::policy::ColdPolicy;
+use crate::tiering::error::TieringError;
+use crate::tiering::policy::TieringPolicy;
 use crate::tiering::prefix::BucketPrefix;
 
 /// The catalog of the member.
@@ -27,7 +27,7 @@ pub trait TieringHost: Send + Sync {
     fn rows(&self) -> &TieringCatalog;
 
     /// The settings, which may change between calls.
-    fn policy(&self) -> ColdPolicy;
+    fn policy(&self) -> TieringPolicy;
 
     /// The time since 1970. No block is lost if the clock is wrong.
     fn now(&self) -> Duration;
@@ -40,10 +40,10 @@ pub trait TieringHost: Send + Sync {
 
     /// Commits a command, and waits for the local catalog. Returns the command's position; `None` for a refused
     /// command.
-    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError>;
+    async fn commit(&self, command: TieringCommand) -> Result<Option<CommandPosition>, TieringError>;
 
     /// The [opened](BucketPrefix::open) prefix of the cluster.
-    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError>;
+    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, TieringError>;
 }
 
 /// A running member, with a block store and peers.
@@ -63,16 +63,16 @@ pub trait TieringMember: TieringHost {
     ///
     /// # Errors
     /// The catalog can't be read.
-    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+    fn has_trusted_catalog(&self) -> Result<bool, ReadRowError> {
         Ok(!self.rows().is_suspect()?)
     }
 
     /// Waits until the local catalog has every committed entry.
-    async fn catch_up(&self) -> Result<(), ColdError>;
+    async fn catch_up(&self) -> Result<(), TieringError>;
 
     /// Commits a change of a reference even in a replaced cluster, and waits for the local catalog. It is no error if the
     /// reference isn't as expected. The default commits nothing, so a restart forgets that the cluster was replaced.
-    async fn change_reference(&self, _change: ReferenceChange) -> Result<(), ColdError> {
+    async fn change_reference(&self, _change: ReferenceChange) -> Result<(), TieringError> {
         Ok(())
     }
 
@@ -80,10 +80,10 @@ pub trait TieringMember: TieringHost {
     async fn sleep(&self, time: Duration);
 
     /// The local copies, hashed; `None` for a missing or damaged copy.
-    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError>;
+    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, TieringError>;
 
     /// Whether each block has a local copy, which needn't be hashed.
-    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, TieringError> {
         Ok(self.copies(names).await?.iter().map(Option::is_some).collect())
     }
 
@@ -93,7 +93,7 @@ pub trait TieringMember: TieringHost {
     }
 
     /// A page of the block store.
-    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError>;
+    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, TieringError>;
 
     /// Repairs the local copy from a peer, with a short timeout. Returns whether a peer had a copy.
     async fn ask_peers(&self, name: Multihash, length: u32) -> bool;
@@ -105,25 +105,25 @@ pub trait TieringMember: TieringHost {
     }
 
     /// Stores the copy of a visible block durably.
-    async fn keep(&self, block: Block) -> Result<(), ColdError>;
+    async fn keep(&self, block: Block) -> Result<(), TieringError>;
 
-    /// As `Exchange::begin_eviction`; returns the ticket.
-    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError>;
+    /// As `PayloadExchange::begin_eviction`; returns the ticket.
+    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, TieringError>;
 
-    /// As `Exchange::evict`, and waits for the end of the deletions.
-    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, ColdError>;
+    /// As `PayloadExchange::evict`, and waits for the end of the deletions.
+    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, TieringError>;
 
-    /// As `Exchange::want_compaction`.
-    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError>;
+    /// As `PayloadExchange::want_compaction`.
+    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, TieringError>;
 
     /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped or an eviction needs a compaction.
     fn hold_log(&self) -> Box<dyn Any + Send>;
 
     /// The [parts](checkpoint_parts) of one state, no older than the call.
-    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>>;
+    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>>;
 
     /// As [`view`](Self::view), with the [parts of an increment](increment_parts). The default reads all parts at once.
-    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         let parts = self.rows().export().map(|export| increment_parts(&export, since).collect());
         Box::pin(stream::iter(parts.unwrap_or_else(|error| vec![Err(error)])))
     }
@@ -141,7 +141,7 @@ pub enum CheckpointPart {
 /// The parts of a state, in order.
 pub fn checkpoint_parts<'a>(
     export: &'a CatalogExport<'_>,
-) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+) -> impl Iterator<Item = Result<CheckpointPart, ReadRowError>> + 'a {
     parts(export, export.dump())
 }
 
@@ -149,14 +149,14 @@ pub fn checkpoint_parts<'a>(
 pub fn increment_parts<'a>(
     export: &'a CatalogExport<'_>,
     since: LogIndex,
-) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+) -> impl Iterator<Item = Result<CheckpointPart, ReadRowError>> + 'a {
     parts(export, export.increment(since))
 }
 
 fn parts<'a>(
     export: &'a CatalogExport<'_>,
-    pages: impl Iterator<Item = Result<DumpPage, RowError>> + 'a,
-) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+    pages: impl Iterator<Item = Result<DumpPage, ReadRowError>> + 'a,
+) -> impl Iterator<Item = Result<CheckpointPart, ReadRowError>> + 'a {
     let queued = core::iter::successors(Some(export.queued(None)), |page| {
         page.as_ref().ok()?.last().map(|last| export.queued(Some(last)))
     });
@@ -168,17 +168,17 @@ impl dyn TieringHost + '_ {
     pub(crate) async fn aside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, ColdError> {
+    ) -> Result<T, TieringError> {
         let (done, result) = oneshot::channel();
         self.run_offloaded(Box::new(move || drop(done.send(work())))).await;
-        result.await.map_err(|_| ColdError::Local("the node is stopping".into()))
+        result.await.map_err(|_| TieringError::Local("the node is stopping".into()))
     }
 
     /// Reads many records.
     pub(crate) async fn scan<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&TieringCatalog) -> Result<T, RowError> + Send + 'static,
-    ) -> Result<T, ColdError> {
+        read: impl FnOnce(&TieringCatalog) -> Result<T, ReadRowError> + Send + 'static,
+    ) -> Result<T, TieringError> {
         let rows = self.rows().clone();
         Ok(self.aside(move || read(&rows)).await??)
     }
@@ -186,9 +186,9 @@ impl dyn TieringHost + '_ {
     /// Commits a command that the state is expected to allow.
     ///
     /// # Errors
-    /// [`ColdError::Outdated`] if the command is refused.
-    pub async fn change(&self, tier: &BucketTier, change: ColdChange) -> Result<CommandPosition, ColdError> {
-        self.commit(ColdCommand { tier: tier.id, change }).await?.ok_or(ColdError::Outdated)
+    /// [`TieringError::Outdated`] if the command is refused.
+    pub async fn change(&self, tier: &BucketTier, change: TieringChange) -> Result<CommandPosition, TieringError> {
+        self.commit(TieringCommand { tier: tier.id, change }).await?.ok_or(TieringError::Outdated)
     }
 
     pub(crate) fn seconds(&self) -> u64 {

@@ -6,12 +6,12 @@
 //! object, which disappear once their blocks are uploaded again or deleted.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, ColdChange, CommandPosition, TierLocation};
+use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, CommandPosition, TierLocation, TieringChange};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{INDEXES, PACKS, PackId};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringHost;
 use crate::tiering::prefix::origin_of;
 
@@ -22,13 +22,13 @@ use crate::tiering::prefix::origin_of;
 /// catalog can't take.
 ///
 /// # Errors
-/// See [`ColdError`].
+/// See [`TieringError`].
 pub async fn inherit(
     host: &dyn TieringHost,
     tier: &BucketTier,
     state: CommandPosition,
     accepts: &(dyn Fn(&str) -> bool + Sync),
-) -> Result<(), ColdError> {
+) -> Result<(), TieringError> {
     let prefix = &host.prefix(tier).await?;
     let packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let indexes = prefix.list(INDEXES, PackId::parse).await?;
@@ -38,7 +38,7 @@ pub async fn inherit(
     packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, origin_of(*object).1.0.abs_diff(state.0)));
     let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
         let index = prefix.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
-        Ok::<_, ColdError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))
+        Ok::<_, TieringError>((object, Index::decode(&index).ok().filter(|index| index.pack_bytes == bytes)))
     };
     let mut indexes = stream::iter(packs).map(read).buffered(READS_MAX);
     while let Some((object, index)) = indexes.try_next().await? {
@@ -47,7 +47,12 @@ pub async fn inherit(
     Ok(())
 }
 
-async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut index: Index) -> Result<(), ColdError> {
+async fn record(
+    host: &dyn TieringHost,
+    tier: &BucketTier,
+    object: PackId,
+    mut index: Index,
+) -> Result<(), TieringError> {
     let rows = host.rows();
     let (epoch, id) = origin_of(object);
     let mut written = BlockTotals::default();
@@ -71,19 +76,19 @@ async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut i
     }
     // Pack ids are log positions, so the new log has to advance past this pack's id.
     for _ in 0..lead {
-        host.change(tier, ColdChange::WantCheckpoint).await?;
+        host.change(tier, TieringChange::WantCheckpoint).await?;
     }
     let nonce = object.0 as u32;
     let time = host.seconds();
-    match host.change(tier, ColdChange::Inherit { id, epoch, nonce, length, written, time }).await {
+    match host.change(tier, TieringChange::Inherit { id, epoch, nonce, length, written, time }).await {
         // A pack of another epoch has the same id.
-        Err(ColdError::Outdated) => return Ok(()),
+        Err(TieringError::Outdated) => return Ok(()),
         opened => opened?,
     };
     for offsets in BlockOffsets::lists(&offsets) {
-        host.change(tier, ColdChange::Locate(id, offsets)).await?;
+        host.change(tier, TieringChange::Locate(id, offsets)).await?;
     }
-    host.change(tier, ColdChange::Seal(id)).await.map(drop)
+    host.change(tier, TieringChange::Seal(id)).await.map(drop)
 }
 
 /// Indexes that are read at a time.

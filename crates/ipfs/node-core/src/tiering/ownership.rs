@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{AsOf, RowError};
+use blockraft_catalog::{ReadRowError, ValueAtLogPosition};
 use blockraft_types::LogIndex;
 use tokio::sync::watch;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringCatalog;
 use crate::tiering::replacement::ReplacementMarker;
 
@@ -15,13 +15,13 @@ use crate::tiering::replacement::ReplacementMarker;
 pub(crate) enum PrefixOwnership {
     Sole,
     /// A second cluster may need the objects, so nothing is deleted.
-    Shared(ColdError),
+    Shared(TieringError),
     /// Another history has succeeded this one, so nothing is deleted, saved or evicted.
-    Replaced(ColdError),
+    Replaced(TieringError),
 }
 
 impl PrefixOwnership {
-    pub(crate) fn require_sole(self) -> Result<(), ColdError> {
+    pub(crate) fn require_sole(self) -> Result<(), TieringError> {
         match self {
             Self::Sole => Ok(()),
             Self::Shared(error) | Self::Replaced(error) => Err(error),
@@ -31,10 +31,10 @@ impl PrefixOwnership {
 
 /// The member's last result, which a failed check doesn't change, and a copy of the cluster's [`ReplacementMarker`].
 #[derive(Debug, Default)]
-pub(crate) struct KnownOwnership(watch::Sender<OwnershipState>);
+pub(crate) struct KnownPrefixOwnership(watch::Sender<PrefixOwnershipState>);
 
 #[derive(Debug, Default)]
-struct OwnershipState {
+struct PrefixOwnershipState {
     has_started: bool,
     /// Whether the member has caught up since the start, read the record, and tried to check the prefix that is in use.
     is_informed: bool,
@@ -44,7 +44,7 @@ struct OwnershipState {
     last: Option<(u64, Duration, PrefixOwnership)>,
 }
 
-impl KnownOwnership {
+impl KnownPrefixOwnership {
     pub(crate) fn get(&self, attachment: u64) -> Option<(Duration, PrefixOwnership)> {
         let (id, time, ownership) = self.0.borrow().last.clone()?;
         (id == attachment).then_some((time, ownership))
@@ -70,8 +70,8 @@ impl KnownOwnership {
     }
 
     /// Updates the copy of the record, which spares each write a catalog lookup.
-    pub(crate) fn read_record(&self, rows: &TieringCatalog) -> Result<(), RowError> {
-        let AsOf { position, value: record } = ReplacementMarker::read(rows)?;
+    pub(crate) fn read_record(&self, rows: &TieringCatalog) -> Result<(), ReadRowError> {
+        let ValueAtLogPosition { position, value: record } = ReplacementMarker::read(rows)?;
         let tier = if record.exists() { rows.tier()?.value } else { None };
         let attachment = tier.filter(|tier| record.applies_to(tier)).map(|tier| tier.id);
         self.0.send_modify(|known| {

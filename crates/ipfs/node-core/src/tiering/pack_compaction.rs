@@ -3,15 +3,15 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, CommandPosition, PackRecord, PackState};
+use blockraft_catalog::tiering::{BlockTotals, CommandPosition, PackRecord, PackState, TieringChange};
 use blockraft_objects::ErrorKind;
 use tracing::debug;
 
-use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::error::{DeferredErrors, TieringError};
 use crate::tiering::gather::PackBatcher;
 use crate::tiering::prefix::object_of;
 use crate::tiering::sweep::may_have_unplaced_blocks;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct PackCompactor {
@@ -26,7 +26,7 @@ pub(crate) struct PackCompactor {
 
 impl PackCompactor {
     /// Processes one page of packs.
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let after = self.after;
         let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         if after == CommandPosition::ZERO {
@@ -57,7 +57,7 @@ impl PackCompactor {
         };
         let due: Vec<&PackRecord> = in_use.filter(is_due).collect();
         let repacked = repack(round, &due).await;
-        if matches!(&repacked, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused) {
+        if matches!(&repacked, Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused) {
             repack_readable(round, &due).await?;
         }
         repacked?;
@@ -70,16 +70,16 @@ impl PackCompactor {
 }
 
 /// Moves a pack to the next stage of its lifecycle, if that is due.
-async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdError> {
+async fn advance(round: &TieringTaskRound<'_>, pack: &PackRecord) -> Result<(), TieringError> {
     let tier = &round.tier;
     let now = round.host.seconds();
     // Failing uploads must not fill the bucket.
     let is_urgent = !pack.is_verified || tier.purges(pack);
     let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
     let change = match pack.state {
-        PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
+        PackState::Open if !round.work.uploader.is_uploading(pack) => TieringChange::Seal(pack.id),
         _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
-        PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
+        PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => TieringChange::Condemn(pack.id, now),
         // After a move, the sweep may still need the pack to replace a missing one.
         PackState::Condemned { .. } if tier.is_in_doubt => return Ok(()),
         PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
@@ -95,26 +95,26 @@ async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdErr
             guard.delete(&object.pack_key()).await?;
             guard.delete(&object.index_key()).await?;
             debug!(key = object.pack_key(), "removed_pack");
-            ColdChange::Forget(pack.id)
+            TieringChange::Forget(pack.id)
         }
         PackState::Open | PackState::Sealed | PackState::Condemned { .. } => return Ok(()),
     };
     match round.change(change).await {
         // A checkpoint has begun meanwhile.
-        Ok(_) | Err(ColdError::Outdated) => Ok(()),
+        Ok(_) | Err(TieringError::Outdated) => Ok(()),
         Err(error) => Err(error),
     }
 }
 
 /// Repacks the packs, except those that the bucket refuses to read, such as archived ones.
-async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
+async fn repack_readable(round: &TieringTaskRound<'_>, packs: &[&PackRecord]) -> Result<(), TieringError> {
     let prefix = round.prefix().await?;
     let mut readable = Vec::new();
     prefix.check_marker().await?;
     for &pack in packs {
         match prefix.has(pack).await {
             Ok(_) => readable.push(pack),
-            Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {}
+            Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused => {}
             Err(error) => return Err(error),
         }
     }
@@ -124,7 +124,7 @@ async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result
 }
 
 /// Moves the live blocks of the packs into new packs. A block without a good copy stays where it is.
-async fn repack(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
+async fn repack(round: &TieringTaskRound<'_>, packs: &[&PackRecord]) -> Result<(), TieringError> {
     let mut open = PackBatcher::default();
     for pack in packs {
         let id = pack.id;

@@ -21,9 +21,9 @@ use tracing::warn;
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest, DumpLayer};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::tiering_context::TieringTaskRound;
 
 /// The manifests of the newest checkpoint and point, as far as this leader knows them.
 #[derive(Debug, Default)]
@@ -35,7 +35,10 @@ pub(crate) struct ParentManifests {
 
 impl ParentManifests {
     /// `None` if a full checkpoint is due.
-    pub(crate) async fn of_checkpoint(&mut self, round: &TaskRound<'_>) -> Result<Option<BackupManifest>, ColdError> {
+    pub(crate) async fn of_checkpoint(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+    ) -> Result<Option<BackupManifest>, TieringError> {
         let candidates = self.candidates(round).await?.map(|parent| parent.filter(|it| !is_outgrown(round, it)));
         let Some(parent) = first_in_journal(round, candidates).await? else { return Ok(None) };
         self.chunks.hash_sample(round, &[&parent]).await?;
@@ -43,7 +46,10 @@ impl ParentManifests {
     }
 
     /// `None` if a checkpoint has to come first.
-    pub(crate) async fn of_point(&mut self, round: &TaskRound<'_>) -> Result<Option<BackupManifest>, ColdError> {
+    pub(crate) async fn of_point(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+    ) -> Result<Option<BackupManifest>, TieringError> {
         let [checkpoint, point] = self.candidates(round).await?;
         let layers_max = checkpoint.map_or(0, |it| it.layers().len()) + POINT_LAYERS_MAX;
         let candidates = [point.filter(|it| it.layers().len() < layers_max), checkpoint];
@@ -52,7 +58,7 @@ impl ParentManifests {
     }
 
     /// The newest checkpoint of this epoch, and a later point with the same base.
-    async fn candidates(&mut self, round: &TaskRound<'_>) -> Result<[Option<&BackupManifest>; 2], ColdError> {
+    async fn candidates(&mut self, round: &TieringTaskRound<'_>) -> Result<[Option<&BackupManifest>; 2], TieringError> {
         let tier = &round.tier;
         let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
         let Some((newest, history)) = newest.zip(tier.history) else { return Ok([None, None]) };
@@ -71,9 +77,9 @@ impl ParentManifests {
 }
 
 async fn first_in_journal(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     candidates: [Option<&BackupManifest>; 2],
-) -> Result<Option<BackupManifest>, ColdError> {
+) -> Result<Option<BackupManifest>, TieringError> {
     for parent in candidates {
         if let Some(since) = parent.map(|it| it.position.index)
             && round.host.scan(move |rows| rows.knows_changes(since)).await?
@@ -90,7 +96,7 @@ pub(crate) struct ChunkChecker(BTreeSet<String>);
 
 impl ChunkChecker {
     /// The lengths of the stored chunks by key, without those that are known to be damaged.
-    pub(crate) async fn list(&mut self, prefix: &BucketPrefix) -> Result<BTreeMap<String, u64>, ColdError> {
+    pub(crate) async fn list(&mut self, prefix: &BucketPrefix) -> Result<BTreeMap<String, u64>, TieringError> {
         let mut listing = prefix.list(CATALOGS, chunk::listed_key).await?;
         self.0.retain(|key| listing.remove(key).is_some());
         Ok(listing)
@@ -99,9 +105,9 @@ impl ChunkChecker {
     /// Hashes a random sample of the chunks that `states` need.
     pub(crate) async fn hash_sample(
         &mut self,
-        round: &TaskRound<'_>,
+        round: &TieringTaskRound<'_>,
         states: &[&BackupManifest],
-    ) -> Result<(), ColdError> {
+    ) -> Result<(), TieringError> {
         let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
         let prefix = round.prefix().await?;
         let mut all = Vec::from_iter(distinct);
@@ -109,7 +115,7 @@ impl ChunkChecker {
         let mut sampled = 0;
         all.rotate_left(first);
         for (key, length, digest) in all {
-            let bytes = unless_refused(prefix.read(&key, 0..length).await.map_err(ColdError::from))?;
+            let bytes = unless_refused(prefix.read(&key, 0..length).await.map_err(TieringError::from))?;
             if round.host.aside(move || manifest::digest(&bytes.unwrap_or_default())).await? == digest {
                 self.0.remove(&key);
             } else {
@@ -126,9 +132,9 @@ impl ChunkChecker {
     /// `None` if `parent` has lost a chunk, which all later states would lack too.
     async fn if_intact(
         &mut self,
-        round: &TaskRound<'_>,
+        round: &TieringTaskRound<'_>,
         parent: BackupManifest,
-    ) -> Result<Option<BackupManifest>, ColdError> {
+    ) -> Result<Option<BackupManifest>, TieringError> {
         let prefix = round.prefix().await?;
         let Some(lost) = parent.missing_chunk(&self.list(&prefix).await?) else { return Ok(Some(parent)) };
         prefix.check_marker().await?;
@@ -138,14 +144,14 @@ impl ChunkChecker {
 }
 
 /// Treats an object that the bucket refuses to return as lost, so that it can't block new checkpoints.
-pub(crate) fn unless_refused<T>(read: Result<Option<T>, ColdError>) -> Result<Option<T>, ColdError> {
+pub(crate) fn unless_refused<T>(read: Result<Option<T>, TieringError>) -> Result<Option<T>, TieringError> {
     match read {
-        Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => Ok(None),
+        Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused => Ok(None),
         read => read,
     }
 }
 
-fn is_outgrown(round: &TaskRound<'_>, parent: &BackupManifest) -> bool {
+fn is_outgrown(round: &TieringTaskRound<'_>, parent: &BackupManifest) -> bool {
     let layers = parent.layers();
     let Some((dump, increments)) = layers.split_first() else { return true };
     let bytes = |layer: &DumpLayer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
@@ -162,7 +168,7 @@ pub(crate) async fn find_manifest(
     prefix: &BucketPrefix,
     subfolder: &str,
     id: &str,
-) -> Result<Option<BackupManifest>, ColdError> {
+) -> Result<Option<BackupManifest>, TieringError> {
     let found = prefix.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
     read_manifest(prefix, subfolder, id, found.unwrap_or(0)).await
 }
@@ -173,7 +179,7 @@ pub(crate) async fn read_manifest(
     subfolder: &str,
     id: &str,
     length: u64,
-) -> Result<Option<BackupManifest>, ColdError> {
+) -> Result<Option<BackupManifest>, TieringError> {
     Ok(prefix
         .read(&format!("{subfolder}/{id}"), 0..length)
         .await?

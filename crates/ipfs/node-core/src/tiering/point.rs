@@ -39,21 +39,21 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::tiering::{ColdChange, CommandPosition, HistoryChange};
+use blockraft_catalog::tiering::{CommandPosition, RestorePointHistoryChange, TieringChange};
 use tracing::debug;
 
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::draft::CheckpointDraft;
-use crate::tiering::error::ColdError;
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::error::TieringError;
+use crate::tiering::tiering_context::TieringTaskRound;
 
 /// The newest restore point with its time. Clocks may differ, so the time at which this leader first saw the point is
 /// used if it is earlier.
 #[derive(Debug, Default)]
-pub(crate) struct PointTimer(Option<(CommandPosition, Duration)>);
+pub(crate) struct RestorePointTimer(Option<(CommandPosition, Duration)>);
 
-impl PointTimer {
-    pub(crate) fn is_due(&mut self, round: &TaskRound<'_>) -> bool {
+impl RestorePointTimer {
+    pub(crate) fn is_due(&mut self, round: &TieringTaskRound<'_>) -> bool {
         let Some(history) = round.tier.history else { return false };
         let newest = history.newest;
         let now = round.host.now();
@@ -69,15 +69,18 @@ impl PointTimer {
 }
 
 /// Stores the present state as an increment over `parent`.
-pub(crate) async fn create(round: &TaskRound<'_>, parent: &BackupManifest) -> Result<BackupManifest, ColdError> {
+pub(crate) async fn create(
+    round: &TieringTaskRound<'_>,
+    parent: &BackupManifest,
+) -> Result<BackupManifest, TieringError> {
     let prefix = round.prefix().await?;
     // Check the bucket first. Otherwise each failed attempt during an outage would use up a timestamp, and the
     // timestamps would run ahead of the clock.
     prefix.check_marker().await?;
     round.allow_saving().await?;
     let lock_guard = round.work.queue_lock.lock().await;
-    let begun = change(round, HistoryChange::Begin(round.host.seconds(), parent.base())).await?;
-    let history = round.tier_now()?.0.history.filter(|it| it.begun.stamp == begun).ok_or(ColdError::Outdated)?;
+    let begun = change(round, RestorePointHistoryChange::Begin(round.host.seconds(), parent.base())).await?;
+    let history = round.tier_now()?.0.history.filter(|it| it.begun.stamp == begun).ok_or(TieringError::Outdated)?;
     let mut draft = CheckpointDraft::take(round, history.begun.time, Some(parent)).await?;
     drop(lock_guard);
     while let Some((key, bytes)) = draft.next_chunk(round).await? {
@@ -89,24 +92,31 @@ pub(crate) async fn create(round: &TaskRound<'_>, parent: &BackupManifest) -> Re
 
 /// Makes the checkpoint `begun` a point too, which outlasts the checkpoint. If that is too late, asks for a point.
 pub(crate) async fn share(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     begun: CommandPosition,
     backup: &BackupManifest,
-) -> Result<(), ColdError> {
-    match change(round, HistoryChange::Share(begun, backup.base())).await {
+) -> Result<(), TieringError> {
+    match change(round, RestorePointHistoryChange::Share(begun, backup.base())).await {
         Ok(_) => publish(round, begun, backup).await,
-        Err(ColdError::Outdated) => change(round, HistoryChange::Want).await.map(drop),
+        Err(TieringError::Outdated) => change(round, RestorePointHistoryChange::Want).await.map(drop),
         Err(error) => Err(error),
     }
 }
 
-async fn publish(round: &TaskRound<'_>, begun: CommandPosition, backup: &BackupManifest) -> Result<(), ColdError> {
+async fn publish(
+    round: &TieringTaskRound<'_>,
+    begun: CommandPosition,
+    backup: &BackupManifest,
+) -> Result<(), TieringError> {
     round.prefix().await?.put_checked(&manifest::point_key(&backup.id), backup.encode()).await?;
-    change(round, HistoryChange::Publish(begun)).await?;
+    change(round, RestorePointHistoryChange::Publish(begun)).await?;
     debug!(id = backup.id, "stored_restore_point");
     Ok(())
 }
 
-pub(crate) async fn change(round: &TaskRound<'_>, change: HistoryChange) -> Result<CommandPosition, ColdError> {
-    round.change(ColdChange::History(change)).await
+pub(crate) async fn change(
+    round: &TieringTaskRound<'_>,
+    change: RestorePointHistoryChange,
+) -> Result<CommandPosition, TieringError> {
+    round.change(TieringChange::History(change)).await
 }

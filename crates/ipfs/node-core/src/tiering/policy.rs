@@ -7,7 +7,7 @@ use blockraft_catalog::CatalogState;
 /// A member's settings for tiered storage. Except for `local_bytes`, the leader's settings apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct ColdPolicy {
+pub struct TieringPolicy {
     /// The capacity for blocks on this member. Without a limit, which is the default, the member evicts nothing.
     pub local_bytes: Option<u64>,
     /// A pack is closed once its blocks have this many bytes; 40 MiB by default, which is also the maximum.
@@ -36,7 +36,7 @@ pub struct ColdPolicy {
     pub beat: Duration,
 }
 
-impl Default for ColdPolicy {
+impl Default for TieringPolicy {
     fn default() -> Self {
         Self {
             local_bytes: None,
@@ -56,7 +56,7 @@ impl Default for ColdPolicy {
     }
 }
 
-impl ColdPolicy {
+impl TieringPolicy {
     /// Whether all blocks of a cluster fit into the local capacity, with space left for puts.
     #[must_use]
     pub fn has_space_for(&self, state: &CatalogState) -> bool {
@@ -97,15 +97,15 @@ const PACK_BYTES_MAX: u64 = 40 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::ColdPolicy;
+    use super::TieringPolicy;
 
     #[test]
     fn the_rate_of_the_scrub_follows_the_size_unless_it_is_set() {
-        let policy = ColdPolicy::default();
+        let policy = TieringPolicy::default();
         let large = 100 << 40;
         assert_eq!(policy.scrub_rate(1 << 40), 4 << 20);
         assert_eq!(large / policy.scrub_rate(large), 15 * 24 * 60 * 60);
-        assert_eq!(ColdPolicy { scrub_bytes_per_second: 5, ..policy }.scrub_rate(large), 5);
-        assert_eq!(ColdPolicy { scrub_follows_size: false, ..policy }.scrub_rate(large), 4 << 20);
+        assert_eq!(TieringPolicy { scrub_bytes_per_second: 5, ..policy }.scrub_rate(large), 5);
+        assert_eq!(TieringPolicy { scrub_follows_size: false, ..policy }.scrub_rate(large), 4 << 20);
     }
 }

@@ -12,7 +12,7 @@ use core::ops::Range;
 use std::sync::Arc;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{BucketTier, Checkpoint, CommandPosition, Epoch, PackRecord};
+use blockraft_catalog::tiering::{BucketTier, Checkpoint, ClusterHistoryEpoch, CommandPosition, PackRecord};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use futures::TryFutureExt;
 
 use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::{forks, manifest};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 
 /// The objects of one attachment. Keys are relative to the prefix.
 #[derive(Clone, Debug)]
@@ -56,7 +56,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// The request failed.
-    pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
+    pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, TieringError> {
         let bucket_prefix = Self::new(store, name, None);
         bucket_prefix.mark().await?;
         Ok(bucket_prefix)
@@ -66,7 +66,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// The request failed, or the marker is missing.
-    pub async fn open(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
+    pub async fn open(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, TieringError> {
         let bucket_prefix = Self::new(store, name, None);
         bucket_prefix.check_marker().await?;
         Ok(bucket_prefix)
@@ -76,7 +76,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// As [`open`](Self::open).
-    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[PackRecord]) -> Result<Self, ColdError> {
+    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[PackRecord]) -> Result<Self, TieringError> {
         let bucket_prefix = Self::new(store, name, None);
         bucket_prefix.repair_marker(live).await?;
         Ok(bucket_prefix)
@@ -86,9 +86,9 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// As [`open`](Self::open). The marker of another cluster is never overruled.
-    pub async fn repair_marker(&self, live: &[PackRecord]) -> Result<(), ColdError> {
+    pub async fn repair_marker(&self, live: &[PackRecord]) -> Result<(), TieringError> {
         let unmarked = match self.check_marker().await {
-            Err(error @ ColdError::Unmarked { .. }) => error,
+            Err(error @ TieringError::Unmarked { .. }) => error,
             checked => return checked,
         };
         let mut is_found = live.is_empty();
@@ -102,7 +102,7 @@ impl BucketPrefix {
         self.mark().await?;
         // A takeover may have happened between the check and the put.
         let alone = self.refuse_rival().await;
-        if matches!(alone, Err(ColdError::TakenOver { .. })) {
+        if matches!(alone, Err(TieringError::TakenOver { .. })) {
             self.delete_unmarked(&self.marker).await?;
         }
         alone
@@ -144,7 +144,7 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// A request failed, or the marker is missing too, as in a directory that isn't mounted.
-    pub async fn has(&self, pack: &PackRecord) -> Result<bool, ColdError> {
+    pub async fn has(&self, pack: &PackRecord) -> Result<bool, TieringError> {
         let end = u64::from(pack.length);
         match self.read(&pack_key(pack), end.saturating_sub(1)..end).await? {
             Some(_) => Ok(true),
@@ -162,24 +162,24 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// As [`open`](Self::open).
-    pub async fn check_marker(&self) -> Result<(), ColdError> {
+    pub async fn check_marker(&self) -> Result<(), TieringError> {
         if self.read(&self.marker, 0..1).await?.is_some() {
             return Ok(());
         }
         match self.refuse_rival().await {
-            Err(error @ ColdError::TakenOver { .. }) => Err(error),
-            Ok(()) | Err(_) => Err(ColdError::Unmarked { key: self.path(&self.marker) }),
+            Err(error @ TieringError::TakenOver { .. }) => Err(error),
+            Ok(()) | Err(_) => Err(TieringError::Unmarked { key: self.path(&self.marker) }),
         }
     }
 
     /// Fails if the prefix has the marker of another cluster.
-    pub(crate) async fn refuse_rival(&self) -> Result<(), ColdError> {
-        self.rival().await?.map_or(Ok(()), |key| Err(ColdError::TakenOver { key: self.path(&key) }))
+    pub(crate) async fn refuse_rival(&self) -> Result<(), TieringError> {
+        self.rival().await?.map_or(Ok(()), |key| Err(TieringError::TakenOver { key: self.path(&key) }))
     }
 
     /// The key of another cluster's marker. The first cluster's marker can return after a takeover, through a copy of the
     /// prefix.
-    pub(crate) async fn rival(&self) -> Result<Option<String>, ColdError> {
+    pub(crate) async fn rival(&self) -> Result<Option<String>, TieringError> {
         let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
         if let Some((key, _)) = self.list(HOLDERS, other).await?.pop_first() {
             return Ok(Some(key));
@@ -190,7 +190,7 @@ impl BucketPrefix {
 
     /// Deletes the call object of a [takeover](Self::take_over), or of an adoption by another epoch, to signal that
     /// this cluster is still running.
-    pub(crate) async fn respond_to_takeover(&self, epoch: Epoch) -> Result<(), ColdError> {
+    pub(crate) async fn respond_to_takeover(&self, epoch: ClusterHistoryEpoch) -> Result<(), TieringError> {
         if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
             self.delete_signal(&call_key()).await?;
         }
@@ -198,11 +198,11 @@ impl BucketPrefix {
     }
 
     /// Writes a call object, which the running members of every other epoch delete within 300
-    /// [beats](crate::tiering::ColdPolicy::beat).
+    /// [beats](crate::tiering::TieringPolicy::beat).
     ///
     /// # Errors
     /// A request failed.
-    pub async fn call_other_epochs(&self, epoch: Epoch, node: NodeId) -> Result<(), ColdError> {
+    pub async fn call_other_epochs(&self, epoch: ClusterHistoryEpoch, node: NodeId) -> Result<(), TieringError> {
         self.put(&call_key(), call_of(epoch, node).into()).await
     }
 
@@ -210,11 +210,11 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// The request failed.
-    pub async fn has_call_of(&self, epoch: Epoch, node: NodeId) -> Result<bool, ColdError> {
+    pub async fn has_call_of(&self, epoch: ClusterHistoryEpoch, node: NodeId) -> Result<bool, TieringError> {
         self.has_call(call_of(epoch, node)).await
     }
 
-    async fn has_call(&self, prefix: String) -> Result<bool, ColdError> {
+    async fn has_call(&self, prefix: String) -> Result<bool, TieringError> {
         Ok(self.read(&call_key(), 0..prefix.len() as u64).await?.is_some_and(|found| found == prefix.as_bytes()))
     }
 
@@ -222,16 +222,16 @@ impl BucketPrefix {
     ///
     /// # Errors
     /// A request failed.
-    pub async fn end_call(&self) -> Result<(), ColdError> {
+    pub async fn end_call(&self) -> Result<(), TieringError> {
         self.delete_signal(&call_key()).await
     }
 
-    pub(crate) async fn mark(&self) -> Result<(), ColdError> {
+    pub(crate) async fn mark(&self) -> Result<(), TieringError> {
         self.put_unmarked(&self.marker, Bytes::from_static(MARKER.as_bytes())).await
     }
 
     /// Tries each kind of request.
-    pub(crate) async fn probe(&self, node: NodeId, nonce: u32) -> Result<(), ColdError> {
+    pub(crate) async fn probe(&self, node: NodeId, nonce: u32) -> Result<(), TieringError> {
         let name = node.0.to_string();
         let bytes = Bytes::from(format!("{nonce:08x}\n"));
         let key = format!("{PROBES}/{name}");
@@ -239,36 +239,36 @@ impl BucketPrefix {
         let is_stored = self.read(&key, 0..bytes.len() as u64).await? == Some(bytes);
         let is_listed = !self.list(PROBES, |other| (other == name).then_some(())).await?.is_empty();
         self.delete_unmarked(&key).await?;
-        if is_stored && is_listed { Ok(()) } else { Err(ColdError::NotStored { key: self.path(&key) }) }
+        if is_stored && is_listed { Ok(()) } else { Err(TieringError::NotStored { key: self.path(&key) }) }
     }
 
     /// Checks the marker, and puts an object. Without that check, a put would recreate the directory of an unmounted
     /// disk.
-    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), TieringError> {
         self.check_marker().await?;
         self.put_unmarked(key, bytes).await
     }
 
-    pub(crate) async fn put_unmarked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+    pub(crate) async fn put_unmarked(&self, key: &str, bytes: Bytes) -> Result<(), TieringError> {
         Ok(self.store.put(&self.path(key), bytes).await?)
     }
 
     /// Puts an object, and reads it back.
-    pub(crate) async fn put_checked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+    pub(crate) async fn put_checked(&self, key: &str, bytes: Bytes) -> Result<(), TieringError> {
         self.put(key, bytes.clone()).await?;
         let is_stored = self.read(key, 0..bytes.len() as u64).await? == Some(bytes);
-        if is_stored { Ok(()) } else { Err(ColdError::NotStored { key: self.path(key) }) }
+        if is_stored { Ok(()) } else { Err(TieringError::NotStored { key: self.path(key) }) }
     }
 
     /// Deletes a marker or a probe, provided that this cluster still has its own marker.
-    pub(crate) async fn delete_signal(&self, key: &str) -> Result<(), ColdError> {
+    pub(crate) async fn delete_signal(&self, key: &str) -> Result<(), TieringError> {
         self.check_marker().and_then(|()| self.delete_unmarked(key)).await
     }
 
     /// Deletes a marker, a probe or a notice. Objects with data need a `DeleteGuard`.
-    pub(crate) async fn delete_unmarked(&self, key: &str) -> Result<(), ColdError> {
+    pub(crate) async fn delete_unmarked(&self, key: &str) -> Result<(), TieringError> {
         if [PACKS, INDEXES, CATALOGS, MANIFESTS, POINTS].iter().any(|data| key.starts_with(data)) {
-            return Err(ColdError::Local(format!("{key} may be deleted only with proof of ownership")));
+            return Err(TieringError::Local(format!("{key} may be deleted only with proof of ownership")));
         }
         unless_absent(self.store.delete(&self.path(key)).await)
     }
@@ -288,12 +288,12 @@ fn call_key() -> String {
 }
 
 /// The call object of a takeover contains only a line break, and names no epoch, so every epoch deletes it.
-fn call_prefix(epoch: Epoch) -> String {
+fn call_prefix(epoch: ClusterHistoryEpoch) -> String {
     format!("{:08x} ", epoch.0)
 }
 
 /// A call object names its node, so that a new call from another node can't hide that this one was deleted.
-fn call_of(epoch: Epoch, node: NodeId) -> String {
+fn call_of(epoch: ClusterHistoryEpoch, node: NodeId) -> String {
     format!("{}{}\n", call_prefix(epoch), node.0)
 }
 
@@ -315,17 +315,17 @@ pub(crate) fn object_of(pack: &PackRecord) -> PackId {
 }
 
 /// The epoch and the id in the name of a pack.
-pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, CommandPosition) {
-    (Epoch((name >> 96) as u32), CommandPosition((name >> 32) as u64))
+pub(crate) const fn origin_of(PackId(name): PackId) -> (ClusterHistoryEpoch, CommandPosition) {
+    (ClusterHistoryEpoch((name >> 96) as u32), CommandPosition((name >> 32) as u64))
 }
 
 /// The epoch in the id of a checkpoint or restore point.
-pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
-    forks::epoch_of(id).map(Epoch)
+pub(crate) fn epoch_of(id: &str) -> Option<ClusterHistoryEpoch> {
+    forks::epoch_of(id).map(ClusterHistoryEpoch)
 }
 
 /// Deleting an absent object is no error.
-pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), ColdError> {
+pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), TieringError> {
     match deleted {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         deleted => Ok(deleted?),

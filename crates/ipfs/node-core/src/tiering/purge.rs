@@ -5,16 +5,16 @@
 //! still hold those packs.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{ColdChange, CommandPosition, PackState};
+use blockraft_catalog::tiering::{CommandPosition, PackState, TieringChange};
 use tracing::info;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::expiry::expire;
 use crate::tiering::prefix::pack_key;
 use crate::tiering::sweep::{SweepReason, has_checkpoint, sweep};
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
-pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+pub(crate) async fn round(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
     let tier = &round.tier;
     if tier.purge_wanted <= tier.purged {
         return Ok(IDLE);
@@ -27,7 +27,7 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
         after = page.last().map_or(tier.purge_wanted, |last| last.id);
         for pack in page.iter().filter(|pack| pack.id < tier.purge_wanted) {
             if tier.purges(pack) && pack.needs_healing() {
-                return Err(ColdError::Damaged { key: pack_key(pack) });
+                return Err(TieringError::Damaged { key: pack_key(pack) });
             }
             if pack.state == PackState::Open || tier.purges(pack) && pack.live.blocks > 0 {
                 return Ok(IDLE);
@@ -40,7 +40,7 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
             return Ok(IDLE);
         }
         sweep(round, SweepReason::Purge).await?;
-        round.change(ColdChange::EndPurge(tier.purge_wanted)).await?;
+        round.change(TieringChange::EndPurge(tier.purge_wanted)).await?;
         info!("purged_bucket");
         return Ok(IDLE);
     };
@@ -51,13 +51,13 @@ pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError
     if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
         round.delete_guard().await?;
         for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {
-            round.change(ColdChange::DropCheckpoint(old.begun)).await?;
+            round.change(TieringChange::DropCheckpoint(old.begun)).await?;
         }
         if tier.history.is_some_and(|history| history.oldest.stamp < changed) {
             expire(round, u64::MAX).await?;
         }
     } else if tier.checkpoint_wanted < changed || tier.published().any(|it| tier.checkpoint_wanted < it.begun) {
-        round.change(ColdChange::WantCheckpoint).await?;
+        round.change(TieringChange::WantCheckpoint).await?;
     }
     Ok(IDLE)
 }

@@ -4,29 +4,29 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::Names;
-use blockraft_catalog::tiering::{BackfillProgress, ColdChange, TieredBlock};
+use blockraft_catalog::tiering::{BackfillProgress, TieredBlock, TieringChange};
 use futures::TryStreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex;
 use tracing::info;
 
 use crate::tiering::backlog::PACKING;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::gather::PackBatcher;
 use crate::tiering::prefix::BucketPrefix;
-use crate::tiering::tiering_context::{PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{PauseBeats, TieringTaskRound};
 use crate::tiering::upload::PackUploader;
 
 #[derive(Debug, Default)]
-pub(crate) struct Packer {
+pub(crate) struct QueuedBlockPacker {
     /// The last block that was tried. Blocks before it are left in the queue only for lack of a copy.
     after: Option<TieredBlock>,
     /// Since when the queue has blocks, or the last time that it was packed to its end.
     waiting_since: Option<Duration>,
 }
 
-impl Packer {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+impl QueuedBlockPacker {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         if round.tier.backfill != BackfillProgress::Done {
             return backfill(round).await;
         }
@@ -56,13 +56,13 @@ impl Packer {
 }
 
 /// Queues the next blocks from before the attachment.
-async fn backfill(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+async fn backfill(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
     let after = if let BackfillProgress::Through(name) = round.tier.backfill { Some(name) } else { None };
     let page = round.host.scan(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
     let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
     let names = Names::lists(&names).next().unwrap_or_default();
     round
-        .change(ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)))
+        .change(TieringChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through)))
         .await?;
     Ok(0)
 }
@@ -70,10 +70,10 @@ async fn backfill(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
 /// The blocks of the next packs, and whether they reach the end of the queue. The last pack needn't be full if the
 /// blocks are overdue.
 async fn next_batches(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     mut after: Option<TieredBlock>,
     is_overdue: bool,
-) -> Result<(Vec<Vec<TieredBlock>>, bool), ColdError> {
+) -> Result<(Vec<Vec<TieredBlock>>, bool), TieringError> {
     let mut batches = Vec::new();
     let mut open = PackBatcher::default();
     let mut blocks = 0;
@@ -91,7 +91,7 @@ async fn next_batches(
 }
 
 /// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
-async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), ColdError> {
+async fn upload(round: &TieringTaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), TieringError> {
     let prefix = &round.prefix().await?;
     let fill_lock = &Mutex::new(());
     let mut batches = batches.into_iter();
@@ -113,11 +113,11 @@ async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result
 }
 
 async fn upload_one(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
     fill_lock: &Mutex<()>,
     batch: Vec<TieredBlock>,
-) -> Result<(), ColdError> {
+) -> Result<(), TieringError> {
     let lock_guard = fill_lock.lock().await;
     let Some(reserved) = round.gather(prefix, &batch).await?.reserved else { return Ok(()) };
     drop(lock_guard);

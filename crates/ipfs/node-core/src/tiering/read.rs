@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::tiering::{PackRecord, PackedBlock};
 use bytes::Bytes;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringCatalog;
 use crate::tiering::prefix::pack_key;
 use crate::tiering::tiering_state::TieringState;
@@ -20,8 +20,8 @@ pub trait PackSource: Send + Sync {
         &self,
         pack: &PackRecord,
         range: Range<u64>,
-        attempt: ReadAttempt,
-    ) -> Result<Option<Bytes>, ColdError>;
+        attempt: PackReadCachePolicy,
+    ) -> Result<Option<Bytes>, TieringError>;
 
     /// The block, if the bytes hash to the name.
     async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
@@ -29,12 +29,12 @@ pub trait PackSource: Send + Sync {
     }
 
     /// Takes a read index, and waits until it is applied here.
-    async fn catch_up(&self) -> Result<(), ColdError>;
+    async fn catch_up(&self) -> Result<(), TieringError>;
 }
 
 /// Whether a read may be served from a cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadAttempt {
+pub enum PackReadCachePolicy {
     /// The read may be served from the cache.
     First,
     /// The first attempt returned wrong bytes, so the cache is bypassed.
@@ -50,10 +50,10 @@ pub async fn read(
     rows: &TieringCatalog,
     tiering_state: &TieringState,
     name: Multihash,
-) -> Result<Option<Block>, ColdError> {
+) -> Result<Option<Block>, TieringError> {
     let mut failed = None;
     while let Some(PackedBlock { pack, offset, length, .. }) = rows.located(&name)? {
-        let attempt = if failed == Some(pack.id) { ReadAttempt::Again } else { ReadAttempt::First };
+        let attempt = if failed == Some(pack.id) { PackReadCachePolicy::Again } else { PackReadCachePolicy::First };
         let range = u64::from(offset)..u64::from(offset) + u64::from(length);
         let bytes = source.bytes(&pack, range, attempt).await?;
         if let Some(bytes) = bytes
@@ -63,9 +63,9 @@ pub async fn read(
         }
         // The block may have moved, and its old pack may be gone.
         source.catch_up().await?;
-        if attempt == ReadAttempt::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
+        if attempt == PackReadCachePolicy::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
             tiering_state.suspect(pack.id);
-            return Err(ColdError::Damaged { key: pack_key(&pack) });
+            return Err(TieringError::Damaged { key: pack_key(&pack) });
         }
         failed = Some(pack.id);
     }

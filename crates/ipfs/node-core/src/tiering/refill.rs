@@ -12,9 +12,9 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::tiering::{CommandPosition, PackRecord};
 use blockraft_objects::ErrorKind;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::fetch_back::fetch_pack;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct LocalStoreRefiller {
@@ -30,7 +30,7 @@ pub(crate) struct LocalStoreRefiller {
 
 impl LocalStoreRefiller {
     /// Fetches the blocks of one pack.
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
         let is_outdated = round.work.tiering_state.current_lacking_bytes(round.host.rows()).is_none();
         if is_due || is_outdated || self.adopted != round.tier.adopted.len() {
@@ -41,7 +41,7 @@ impl LocalStoreRefiller {
         }
         // Nothing would evict these copies from a full disk.
         if round.member.free_bytes().await.is_some_and(|free| free < self.wanted + self.wanted / 8 + SPARE_BYTES) {
-            return Err(ColdError::Local(
+            return Err(TieringError::Local(
                 "not enough space for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
             ));
         }
@@ -63,14 +63,14 @@ impl LocalStoreRefiller {
             *bytes = bytes.saturating_sub(gained);
         }
         // An archived pack mustn't keep the walk from the others.
-        let is_refused = matches!(&fetched, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused);
+        let is_refused = matches!(&fetched, Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused);
         if fetched.is_ok() || is_refused && round.prefix().await?.check_marker().await.is_ok() {
             self.after = pack.id;
         }
         fetched.map(|_| 0)
     }
 
-    async fn count(&mut self, round: &TaskRound<'_>) -> Result<(), ColdError> {
+    async fn count(&mut self, round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
         if self.counted.is_none() {
             // A snapshot includes no payloads of packed blocks.
             round.member.catch_up().await?;
@@ -102,12 +102,12 @@ impl LocalStoreRefiller {
 }
 
 /// The leader heals damaged packs, and a takeover copies nothing before its adoption.
-fn is_wanted(round: &TaskRound<'_>, pack: &PackRecord) -> bool {
+fn is_wanted(round: &TieringTaskRound<'_>, pack: &PackRecord) -> bool {
     !pack.is_damaged && !round.tier.borrows(pack)
 }
 
 /// The bytes of a pack's blocks without a local copy. The empty block counts as one byte.
-async fn lacking(round: &TaskRound<'_>, id: CommandPosition) -> Result<u64, ColdError> {
+async fn lacking(round: &TieringTaskRound<'_>, id: CommandPosition) -> Result<u64, TieringError> {
     let mut after = None;
     let mut bytes = 0;
     loop {

@@ -6,7 +6,9 @@
 //! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
 
 use blockraft_catalog::tiering::BucketTier;
-use blockraft_catalog::{AsOf, Label, ReferenceChange, ReferenceTarget, Reserved, RowError};
+use blockraft_catalog::{
+    Label, ReadRowError, ReferenceChange, ReferenceTarget, ReservedReferenceKind, ValueAtLogPosition,
+};
 
 use crate::tiering::host::TieringCatalog;
 
@@ -14,9 +16,9 @@ use crate::tiering::host::TieringCatalog;
 pub(crate) struct ReplacementMarker(Option<ReferenceTarget>);
 
 impl ReplacementMarker {
-    pub(crate) fn read(rows: &TieringCatalog) -> Result<AsOf<Self>, RowError> {
-        let AsOf { position, value } = rows.reference(&name())?;
-        Ok(AsOf { position, value: Self(value.map(|reference| reference.target)) })
+    pub(crate) fn read(rows: &TieringCatalog) -> Result<ValueAtLogPosition<Self>, ReadRowError> {
+        let ValueAtLogPosition { position, value } = rows.reference(&name())?;
+        Ok(ValueAtLogPosition { position, value: Self(value.map(|reference| reference.target)) })
     }
 
     pub(crate) const fn exists(&self) -> bool {
@@ -38,7 +40,7 @@ impl ReplacementMarker {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::Replaced.prefix()).expect("the name fits into a label")
+    Label::new(ReservedReferenceKind::Replaced.prefix()).expect("the name fits into a label")
 }
 
 fn record(tier: &BucketTier) -> ReferenceTarget {
@@ -47,7 +49,7 @@ fn record(tier: &BucketTier) -> ReferenceTarget {
 
 #[cfg(test)]
 mod tests {
-    use blockraft_catalog::tiering::{BucketTier, Epoch};
+    use blockraft_catalog::tiering::{BucketTier, ClusterHistoryEpoch};
 
     use super::{ReplacementMarker, record};
 
@@ -55,7 +57,7 @@ mod tests {
     fn a_record_has_its_golden_bytes_and_applies_to_one_attachment_and_epoch() {
         let tier = |id, epoch| {
             let mut tier = BucketTier::default();
-            (tier.id, tier.epoch) = (id, Epoch(epoch));
+            (tier.id, tier.epoch) = (id, ClusterHistoryEpoch(epoch));
             tier
         };
         let target = record(&tier(300, 7));

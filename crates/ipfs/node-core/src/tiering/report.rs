@@ -4,14 +4,14 @@ use core::time::Duration;
 
 use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
-use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, Report, TierPhase};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, Report, TierPhase, TieringChange};
 use tracing::{info, warn};
 
 use crate::tiering::copy_check;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::ownership::PrefixOwnership;
 use crate::tiering::prefix::pack_key;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct StatusReporter {
@@ -23,7 +23,7 @@ pub(crate) struct StatusReporter {
 }
 
 impl StatusReporter {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let tier = &round.tier;
         let node = round.member.node();
         let tiering_state = &round.work.tiering_state;
@@ -36,7 +36,7 @@ impl StatusReporter {
                 round.host.rows().pack(id)?.value.filter(|pack| !pack.is_damaged && pack.live.blocks > 0)
             {
                 warn!(key = pack_key(&pack), "pack_damaged");
-                round.change(ColdChange::MarkDamaged(id)).await?;
+                round.change(TieringChange::MarkDamaged(id)).await?;
             }
         }
         let reported = tier.report_of(node);
@@ -50,14 +50,18 @@ impl StatusReporter {
             |report: &Report| (report.is_ready, report.trouble.as_ref().map(|it| it.as_str().starts_with(REPLACED)));
         let may_reword = round.has_passed(self.reported_at, round.policy.beat * REWORD_BEATS);
         if reported.is_none_or(|old| gist(old) != gist(&report) || *old != report && may_reword) {
-            round.change(ColdChange::Report(tier.since, report)).await?;
+            round.change(TieringChange::Report(tier.since, report)).await?;
             self.reported_at = Some(round.host.now());
         }
         Ok(if tier.phase == TierPhase::Attached { IDLE } else { 1 })
     }
 
     /// Checks the copied prefix once for each command that asks for reports, and reports the result.
-    async fn report_copy(&mut self, round: &TaskRound<'_>, moved: &BucketTier) -> Result<PauseBeats, ColdError> {
+    async fn report_copy(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+        moved: &BucketTier,
+    ) -> Result<PauseBeats, TieringError> {
         let node = round.member.node();
         if round.tier.report_of(node).is_some() {
             // Keep probing the old prefix, so that a takeover of it still gets a response.
@@ -67,11 +71,14 @@ impl StatusReporter {
         let failure = copy_check::check(round, moved).await.err().map(|error| format!("{error}; "));
         let is_ready = failure.is_none();
         let problem = Some(shortened(failure.unwrap_or_default() + MOVING));
-        round.change(ColdChange::Report(round.tier.since, Report { node, is_ready, trouble: problem })).await.map(|_| 1)
+        round
+            .change(TieringChange::Report(round.tier.since, Report { node, is_ready, trouble: problem }))
+            .await
+            .map(|_| 1)
     }
 
     /// Probes the bucket if that is due, and returns the failure of the last probe.
-    async fn try_bucket(&mut self, round: &TaskRound<'_>, is_asked: bool) -> Option<String> {
+    async fn try_bucket(&mut self, round: &TieringTaskRound<'_>, is_asked: bool) -> Option<String> {
         let (tried_at, failure) = self.tried.clone().unzip();
         let has_failed = failure.clone().flatten().is_some();
         let beats = if has_failed { RETRY_BEATS } else { CHECK_BEATS };
@@ -89,7 +96,7 @@ impl StatusReporter {
             }
         };
         let failure = tried.await.err();
-        if let Some(error @ ColdError::TakenOver { .. }) = &failure {
+        if let Some(error @ TieringError::TakenOver { .. }) = &failure {
             round.work.tiering_state.ownership.set(
                 round.tier.id,
                 round.host.now(),
@@ -98,7 +105,7 @@ impl StatusReporter {
         }
         let is_replaced = round.work.tiering_state.replaced_in() == Some(round.tier.id);
         let failure = failure.map(|error| match error {
-            error if is_replaced && !matches!(error, ColdError::TakenOver { .. }) => format!("{REPLACED}: {error}"),
+            error if is_replaced && !matches!(error, TieringError::TakenOver { .. }) => format!("{REPLACED}: {error}"),
             error => error.to_string(),
         });
         match failure {
@@ -111,9 +118,9 @@ impl StatusReporter {
 }
 
 /// The leader ends a detachment once every member has all blocks.
-pub(crate) async fn end_detachment(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+pub(crate) async fn end_detachment(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
     if round.member.members().into_iter().all(|node| round.tier.is_ready(node)) {
-        round.change(ColdChange::Detach(round.tier.since)).await?;
+        round.change(TieringChange::Detach(round.tier.since)).await?;
         info!("detached_bucket");
     }
     Ok(1)

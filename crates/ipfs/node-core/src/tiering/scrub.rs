@@ -8,11 +8,11 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{ColdChange, CommandPosition, PackRecord};
+use blockraft_catalog::tiering::{CommandPosition, PackRecord, TieringChange};
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::gather::spans;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scrubber {
@@ -27,7 +27,7 @@ pub(crate) struct Scrubber {
 
 impl Scrubber {
     /// Looks through a page of packs, or checks the pack that has waited longest.
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
         let is_old = |pack: &PackRecord| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
         let is_in_use = |pack: &PackRecord| pack.live.blocks > 0 && !pack.is_damaged;
@@ -50,14 +50,14 @@ impl Scrubber {
         let Some((_, id)) = self.due.pop_first() else { return Ok(IDLE) };
         let Some(pack) = round.host.rows().pack(id)?.value.filter(is_due) else { return Ok(0) };
         let change = match is_whole(round, pack.id).await? {
-            true => ColdChange::MarkChecked(pack.id, round.host.seconds()),
-            false => ColdChange::MarkDamaged(pack.id),
+            true => TieringChange::MarkChecked(pack.id, round.host.seconds()),
+            false => TieringChange::MarkDamaged(pack.id),
         };
         round.change(change).await.map(|_| if self.due.is_empty() { IDLE } else { 0 })
     }
 }
 
-async fn is_whole(round: &TaskRound<'_>, id: CommandPosition) -> Result<bool, ColdError> {
+async fn is_whole(round: &TieringTaskRound<'_>, id: CommandPosition) -> Result<bool, TieringError> {
     let prefix = round.prefix().await?;
     let mut after = None;
     loop {

@@ -12,19 +12,21 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, Epoch, PackRecord, PackState, TierLocation};
+use blockraft_catalog::tiering::{
+    BucketTier, ClusterHistoryEpoch, CommandPosition, PackRecord, PackState, TierLocation, TieringChange,
+};
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
-use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::error::{DeferredErrors, TieringError};
 use crate::tiering::expiry::unused_chunks;
 use crate::tiering::gather::{PackBatcher, spans};
 use crate::tiering::orphans::is_manifest;
 use crate::tiering::prefix::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 use crate::tiering::upload::PackBuffer;
 
 #[derive(Debug, Default)]
@@ -45,7 +47,7 @@ pub(crate) enum SweepReason {
 }
 
 impl BucketSweeper {
-    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let beats = if round.tier.damaged_packs > 0 { DAMAGED_BEATS } else { SWEEP_BEATS };
         let adopted = round.tier.adopted.len();
         let saw = (adopted, adopted > 0 && has_checkpoint(&round.tier));
@@ -73,7 +75,7 @@ pub(crate) fn may_have_unplaced_blocks(tier: &BucketTier, pack: &PackRecord) -> 
     lacks_locations && pack.epoch != tier.epoch && !has_checkpoint(tier)
 }
 
-pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(), ColdError> {
+pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> Result<(), TieringError> {
     let prefix = round.prefix().await?;
     prefix.check_marker().await?;
     prefix.update_notices(&round.tier).await?;
@@ -110,7 +112,7 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
         rescue(round, &prefix, &indexes).await?;
     }
     if round.tier.is_in_doubt {
-        round.change(ColdChange::Surveyed(round.tier.epoch)).await?;
+        round.change(TieringChange::Surveyed(round.tier.epoch)).await?;
     }
     if is_recovering {
         return Ok(());
@@ -124,18 +126,18 @@ pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(
     let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
     match remove_orphans(round, &prefix, orphans, cause).await {
         // The check of the prefix reports this, and repeating the sweep wouldn't help.
-        Err(ColdError::Shared { .. }) if cause == SweepReason::Time => Ok(()),
+        Err(TieringError::Shared { .. }) if cause == SweepReason::Time => Ok(()),
         removed => removed,
     }
 }
 
 /// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
 async fn remove_orphans(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
     mut orphans: Vec<String>,
     cause: SweepReason,
-) -> Result<(), ColdError> {
+) -> Result<(), TieringError> {
     for subfolder in [CATALOGS, POINTS, MANIFESTS] {
         let names =
             prefix.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
@@ -174,11 +176,11 @@ fn is_inherited(tier: &BucketTier, pack: &PackRecord) -> bool {
 /// Reads the copies that a takeover has preferred to those in `spare`, and marks their packs if they are damaged. The
 /// original may have made the spare to heal them.
 async fn check_chosen_copies(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
     spare: PackId,
     index_bytes: u64,
-) -> Result<(), ColdError> {
+) -> Result<(), TieringError> {
     let index = prefix.read(&spare.index_key(), 0..index_bytes).await?.unwrap_or_default();
     let tier = round.tier.clone();
     let chosen = round.host.scan(move |rows| {
@@ -196,17 +198,21 @@ async fn check_chosen_copies(
     for span in spans(&chosen) {
         let is_damaged = round.read_packed(prefix, span).await?.iter().any(Option::is_none);
         if is_damaged && let Some(pack) = span.first().and_then(|block| block.pack) {
-            round.change(ColdChange::MarkDamaged(pack)).await?;
+            round.change(TieringChange::MarkDamaged(pack)).await?;
         }
     }
     Ok(())
 }
 
 /// Asks the bucket whether a pack is really missing, since the listing may be older than the pack.
-async fn confirm_missing(round: &TaskRound<'_>, prefix: &BucketPrefix, pack: &PackRecord) -> Result<(), ColdError> {
+async fn confirm_missing(
+    round: &TieringTaskRound<'_>,
+    prefix: &BucketPrefix,
+    pack: &PackRecord,
+) -> Result<(), TieringError> {
     if !prefix.has(pack).await? {
         warn!(key = prefix.path(&pack_key(pack)), "pack_missing");
-        round.change(ColdChange::MarkDamaged(pack.id)).await?;
+        round.change(TieringChange::MarkDamaged(pack.id)).await?;
     }
     Ok(())
 }
@@ -214,25 +220,27 @@ async fn confirm_missing(round: &TaskRound<'_>, prefix: &BucketPrefix, pack: &Pa
 /// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
 fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
-    let Some(Epoch(epoch)) = epoch_of(&id) else { return false };
+    let Some(ClusterHistoryEpoch(epoch)) = epoch_of(&id) else { return false };
     // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
-    let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == Epoch(epoch));
-    let expires = tier.history.is_some() && Epoch(epoch) == tier.epoch;
+    let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == ClusterHistoryEpoch(epoch));
+    let expires = tier.history.is_some() && ClusterHistoryEpoch(epoch) == tier.epoch;
     if subfolder != MANIFESTS && expires || subfolder == CATALOGS && has_layers {
         return false;
     }
     // Ids sort by time.
-    let is_begun = Epoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
-    tier.owns(Epoch(epoch)) && is_begun && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
+    let is_begun = ClusterHistoryEpoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
+    tier.owns(ClusterHistoryEpoch(epoch))
+        && is_begun
+        && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
 }
 
 /// Repacks blocks out of packs in which the catalog doesn't locate them: the blocks of damaged packs, and queued
 /// blocks, whose copies a full follower may have dropped before its forced recovery.
 async fn rescue(
-    round: &TaskRound<'_>,
+    round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
     indexes: &BTreeMap<PackId, u64>,
-) -> Result<(), ColdError> {
+) -> Result<(), TieringError> {
     for (&object, length) in indexes {
         let index = prefix.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
         let wanted = round.host.scan(move |rows| {

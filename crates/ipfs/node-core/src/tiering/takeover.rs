@@ -22,21 +22,21 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::tiering::{ColdChange, Epoch};
+use blockraft_catalog::tiering::{ClusterHistoryEpoch, TieringChange};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use crate::packs::forks::{FORKS, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, CALL, PROBES, epoch_of, origin_of};
 
 /// How long a takeover waits for a sign that the original cluster is still running.
 #[derive(Clone, Copy, Debug)]
-pub struct TakeoverWait {
+pub struct BucketTakeoverWait {
     /// How long to wait after writing each call object. Members look for one every 300
-    /// [beats](crate::tiering::ColdPolicy::beat).
+    /// [beats](crate::tiering::TieringPolicy::beat).
     pub time: Duration,
     /// Waits.
     pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
@@ -47,16 +47,16 @@ impl BucketPrefix {
     /// prefix keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
     ///
     /// # Errors
-    /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the prefix.
-    /// [`ColdError::Outdated`] if the prefix lacks the manifest of `id`.
+    /// [`TieringError::InUse`] if another cluster shows a sign of life. That cluster keeps the prefix.
+    /// [`TieringError::Outdated`] if the prefix lacks the manifest of `id`.
     pub async fn take_over(
         &self,
         id: &str,
-        epoch: Epoch,
-        takeover_wait: TakeoverWait,
-    ) -> Result<ColdChange, ColdError> {
+        epoch: ClusterHistoryEpoch,
+        takeover_wait: BucketTakeoverWait,
+    ) -> Result<TieringChange, TieringError> {
         if self.has_response(takeover_wait).await? {
-            return Err(ColdError::InUse { prefix: self.name.clone() });
+            return Err(TieringError::InUse { prefix: self.name.clone() });
         }
         self.check_manifest(id).await?;
         // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
@@ -78,8 +78,12 @@ impl BucketPrefix {
     /// # Errors
     /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
     /// Nothing was changed then.
-    pub async fn undo_takeover(&self, takeover_wait: TakeoverWait, accepts_loss: bool) -> Result<(), ColdError> {
-        let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
+    pub async fn undo_takeover(
+        &self,
+        takeover_wait: BucketTakeoverWait,
+        accepts_loss: bool,
+    ) -> Result<(), TieringError> {
+        let refusal = |reason: &str| Err(TieringError::Local(format!("nothing was changed, because {reason}")));
         let holders = self.names(HOLDERS).await?;
         let Some(holder) = holders.first() else {
             return refusal("no takeover is recorded for this bucket prefix: check the address");
@@ -96,10 +100,10 @@ impl BucketPrefix {
         let mut forks = origins(self.list(FORKS, parse_fork).await?.into_keys());
         let origin = forks.remove(&epoch.0);
         let mut epochs = vec![epoch];
-        let is_of = |epochs: &[Epoch], id: &str| epoch_of(id).is_some_and(|it| epochs.contains(&it));
+        let is_of = |epochs: &[ClusterHistoryEpoch], id: &str| epoch_of(id).is_some_and(|it| epochs.contains(&it));
         while let Some(next) = forks.iter().find(|(_, id)| is_of(&epochs, id)).map(|(next, _)| *next) {
             forks.remove(&next);
-            epochs.push(Epoch(next));
+            epochs.push(ClusterHistoryEpoch(next));
         }
         let has_saved = states.keys().any(|id| is_of(&epochs, id));
         // There is no notice if an earlier release made the takeover, or if the takeover failed early.
@@ -124,22 +128,22 @@ impl BucketPrefix {
 
     /// Whether a takeover began `epoch`. It has checked for running members, and removed their marker.
     #[must_use]
-    pub fn was_taken_over_in(&self, epoch: Epoch) -> bool {
+    pub fn was_taken_over_in(&self, epoch: ClusterHistoryEpoch) -> bool {
         self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)
     }
 
     /// The change that begins `epoch` after all epochs and times in the prefix.
-    async fn succession(&self, epoch: Epoch) -> Result<ColdChange, ColdError> {
+    async fn succession(&self, epoch: ClusterHistoryEpoch) -> Result<TieringChange, TieringError> {
         let of_pack = |name: &str| {
             let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
             (id.index().0 < ENTRIES_MAX).then_some(epoch)
         };
         // Chunks precede their manifest, which may still be under way.
         let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
-        let mut epochs: BTreeSet<Epoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
+        let mut epochs: BTreeSet<ClusterHistoryEpoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
         epochs.extend(ids.keys().filter_map(|id| epoch_of(id)));
-        let label = |text: &str| Label::new(text).map_err(|error| ColdError::Local(error.to_string()));
-        Ok(ColdChange::TakeOver {
+        let label = |text: &str| Label::new(text).map_err(|error| TieringError::Local(error.to_string()));
+        Ok(TieringChange::TakeOver {
             folder: label(&self.name)?,
             holder: label(self.marker.rsplit('/').next().unwrap_or_default())?,
             epoch,
@@ -149,7 +153,7 @@ impl BucketPrefix {
     }
 
     /// Writes a call object, and returns whether a member deletes it in time.
-    async fn has_response(&self, TakeoverWait { time, sleep }: TakeoverWait) -> Result<bool, ColdError> {
+    async fn has_response(&self, BucketTakeoverWait { time, sleep }: BucketTakeoverWait) -> Result<bool, TieringError> {
         if time.is_zero() {
             return Ok(false);
         }
@@ -166,13 +170,13 @@ impl BucketPrefix {
         Ok(has_response)
     }
 
-    async fn check_manifest(&self, id: &str) -> Result<(), ColdError> {
+    async fn check_manifest(&self, id: &str) -> Result<(), TieringError> {
         let is_there = self.read(&format!("{MANIFESTS}/{id}"), 0..1).await?.is_some()
             || self.read(&format!("{POINTS}/{id}"), 0..1).await?.is_some();
-        if is_there { Ok(()) } else { Err(ColdError::Outdated) }
+        if is_there { Ok(()) } else { Err(TieringError::Outdated) }
     }
 
-    async fn names(&self, prefix: &str) -> Result<BTreeSet<String>, ColdError> {
+    async fn names(&self, prefix: &str) -> Result<BTreeSet<String>, TieringError> {
         Ok(self.list(prefix, |name| Some(name.to_owned())).await?.into_keys().collect())
     }
 }

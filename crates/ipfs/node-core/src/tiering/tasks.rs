@@ -11,21 +11,21 @@ use tracing::{info, warn};
 
 use crate::tiering::backlog::PACKING;
 use crate::tiering::checkpoint::Checkpointer;
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::eviction::Evictor;
-use crate::tiering::expiry::PointExpirer;
+use crate::tiering::expiry::RestorePointExpirer;
 use crate::tiering::fetch_back::BlockFetcher;
-use crate::tiering::guard::OwnershipWatcher;
+use crate::tiering::guard::PrefixOwnershipWatcher;
 use crate::tiering::host::TieringMember;
-use crate::tiering::ownership::KnownOwnership;
+use crate::tiering::ownership::KnownPrefixOwnership;
 use crate::tiering::pack_compaction::PackCompactor;
 use crate::tiering::promotion::store_promotions;
-use crate::tiering::queue::Packer;
+use crate::tiering::queue::QueuedBlockPacker;
 use crate::tiering::refill::LocalStoreRefiller;
 use crate::tiering::report::{self, StatusReporter};
 use crate::tiering::scrub::Scrubber;
 use crate::tiering::sweep::BucketSweeper;
-use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound, TieringContext};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringContext, TieringTaskRound};
 use crate::tiering::tiering_state::TieringState;
 use crate::tiering::upload::PackUploader;
 use crate::tiering::{checkpoint, purge};
@@ -34,7 +34,7 @@ use crate::tiering::{checkpoint, purge};
 pub struct TieringTasks(TieringContext);
 
 /// One round of a task with the state `S`.
-type TaskStep<S> = for<'a> fn(&'a mut S, &'a TaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, ColdError>>;
+type TaskStep<S> = for<'a> fn(&'a mut S, &'a TieringTaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, TieringError>>;
 
 impl TieringTasks {
     /// Creates the tasks of `member`.
@@ -94,8 +94,10 @@ impl TieringTasks {
         if !has_bucket() {
             self.0.tiering_state.ownership.end_startup();
         }
-        self.repeat("checking the prefix", phases, |state: &mut OwnershipWatcher, round| state.round(round).boxed())
-            .await;
+        self.repeat("checking the prefix", phases, |state: &mut PrefixOwnershipWatcher, round| {
+            state.round(round).boxed()
+        })
+        .await;
     }
 
     /// Keeps the member's copy of the cluster's replacement record up to date, even while its own checks of the bucket
@@ -103,7 +105,7 @@ impl TieringTasks {
     async fn follow_replacement(&self) {
         let member = &self.0.member;
         let known = &self.0.tiering_state.ownership;
-        let _release = InformOnDrop(known);
+        let _release = StopNotificationGuard(known);
         loop {
             let is_current = known.is_informed() || self.catch_up_and_check().await.is_ok();
             if is_current && known.read_record(member.rows()).is_ok() {
@@ -115,7 +117,7 @@ impl TieringTasks {
 
     /// After a crash or downtime, the catalog may lack the record, or name a bucket that the cluster has left. So the
     /// member catches up first, and only then starts the timeout for the bucket's response.
-    async fn catch_up_and_check(&self) -> Result<(), ColdError> {
+    async fn catch_up_and_check(&self) -> Result<(), TieringError> {
         let member = &self.0.member;
         member.catch_up().await?;
         let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
@@ -124,7 +126,7 @@ impl TieringTasks {
         let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
         let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
         match result {
-            Err(ColdError::Cluster(_) | ColdError::Outdated) => result,
+            Err(TieringError::Cluster(_) | TieringError::Outdated) => result,
             // The watcher reports a failure of the bucket.
             _ => Ok(()),
         }
@@ -143,9 +145,9 @@ impl TieringTasks {
         self.0.tiering_state.ownership.started().await;
         self.0.tiering_state.ownership.informed().await;
         join_all([
-            self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
+            self.repeat(PACKING, attached, |state: &mut QueuedBlockPacker, round| state.round(round).boxed()),
             self.repeat(checkpoint::TASK, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
-            self.repeat("removing restore points", attached, |state: &mut PointExpirer, round| {
+            self.repeat("removing restore points", attached, |state: &mut RestorePointExpirer, round| {
                 state.round(round).boxed()
             }),
             self.repeat("tidying packs", attached, |state: &mut PackCompactor, round| state.round(round).boxed()),
@@ -196,9 +198,9 @@ impl fmt::Debug for TieringTasks {
 }
 
 /// Ends the wait of writes when the member stops, so that they fail at once.
-struct InformOnDrop<'a>(&'a KnownOwnership);
+struct StopNotificationGuard<'a>(&'a KnownPrefixOwnership);
 
-impl Drop for InformOnDrop<'_> {
+impl Drop for StopNotificationGuard<'_> {
     fn drop(&mut self) {
         self.0.mark_informed();
     }
@@ -208,11 +210,11 @@ impl Drop for InformOnDrop<'_> {
 struct TaskFailure<'a>(&'a TieringState, &'static str);
 
 impl TaskFailure<'_> {
-    fn note(&self, error: Option<&ColdError>) {
+    fn note(&self, error: Option<&TieringError>) {
         let Self(tiering_state, task) = *self;
         match error {
             // Elections and other changes in the cluster aren't failures of the bucket.
-            Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
+            Some(TieringError::Outdated | TieringError::Cluster(_)) => {}
             Some(error) if !tiering_state.note(task, Some(error.to_string())) => {
                 warn!(chore = task, %error, "bucket_chore_failed");
             }

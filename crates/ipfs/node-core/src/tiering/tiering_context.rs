@@ -3,13 +3,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::tiering::{BucketTier, ColdChange, CommandPosition, TierPhase};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, TierPhase, TieringChange};
 use parking_lot::Mutex;
 
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::{TieringHost, TieringMember};
 use crate::tiering::orphans::OrphanTracker;
-use crate::tiering::policy::ColdPolicy;
+use crate::tiering::policy::TieringPolicy;
 use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::tiering_state::TieringState;
 use crate::tiering::upload::PackUploader;
@@ -28,14 +28,14 @@ pub(crate) struct TieringContext {
 }
 
 /// One round of a task, with the state at the start of the round.
-pub(crate) struct TaskRound<'a> {
+pub(crate) struct TieringTaskRound<'a> {
     pub(crate) work: &'a TieringContext,
     pub(crate) member: &'a dyn TieringMember,
     pub(crate) host: &'a dyn TieringHost,
     pub(crate) tier: BucketTier,
     /// The catalog position at which `tier` was read. All later catalog reads see this state or a later one.
     pub(crate) seen: CommandPosition,
-    pub(crate) policy: ColdPolicy,
+    pub(crate) policy: TieringPolicy,
 }
 
 /// The beats until the next round of a task.
@@ -46,7 +46,7 @@ pub(crate) const IDLE: PauseBeats = 10;
 
 impl TieringContext {
     /// `None` unless the bucket is in one of the phases.
-    pub(crate) fn round(&self, phases: &[TierPhase]) -> Result<Option<TaskRound<'_>>, ColdError> {
+    pub(crate) fn round(&self, phases: &[TierPhase]) -> Result<Option<TieringTaskRound<'_>>, TieringError> {
         let member = &*self.member;
         let found = self.member.rows().tier()?;
         let seen = CommandPosition::end_of(found.position.index);
@@ -55,30 +55,30 @@ impl TieringContext {
         // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
         let pauses = |tier: &BucketTier| tier.is_moving() || self.tiering_state.replaced_in() == Some(tier.id);
         let tier = tier.filter(|tier| !pauses(tier) || phases != [TierPhase::Attached]);
-        Ok(tier.map(|tier| TaskRound { work: self, member, host: member, tier, seen, policy }))
+        Ok(tier.map(|tier| TieringTaskRound { work: self, member, host: member, tier, seen, policy }))
     }
 }
 
-impl TaskRound<'_> {
-    pub(crate) async fn change(&self, change: ColdChange) -> Result<CommandPosition, ColdError> {
+impl TieringTaskRound<'_> {
+    pub(crate) async fn change(&self, change: TieringChange) -> Result<CommandPosition, TieringError> {
         self.host.change(&self.tier, change).await
     }
 
-    pub(crate) async fn prefix(&self) -> Result<BucketPrefix, ColdError> {
+    pub(crate) async fn prefix(&self) -> Result<BucketPrefix, TieringError> {
         self.host.prefix(&self.tier).await
     }
 
     /// Fails while the catalog can't be trusted to prove that an object is unneeded.
-    pub(crate) fn trust_catalog(&self) -> Result<(), ColdError> {
+    pub(crate) fn trust_catalog(&self) -> Result<(), TieringError> {
         let cause = "the members' catalogs differ or have wrong counts: see `blockraft status`";
-        if self.host.rows().is_suspect()? { Err(ColdError::Local(cause.to_owned())) } else { Ok(()) }
+        if self.host.rows().is_suspect()? { Err(TieringError::Local(cause.to_owned())) } else { Ok(()) }
     }
 
     /// The current record of the bucket, and the catalog position at which it was read.
-    pub(crate) fn tier_now(&self) -> Result<(BucketTier, CommandPosition), ColdError> {
+    pub(crate) fn tier_now(&self) -> Result<(BucketTier, CommandPosition), TieringError> {
         let found = self.host.rows().tier()?;
         let tier = found.value.filter(|tier| tier.id == self.tier.id && tier.phase == self.tier.phase);
-        Ok((tier.ok_or(ColdError::Outdated)?, CommandPosition::end_of(found.position.index)))
+        Ok((tier.ok_or(TieringError::Outdated)?, CommandPosition::end_of(found.position.index)))
     }
 
     /// Whether `time` has passed since `since`, or the clock has gone back.

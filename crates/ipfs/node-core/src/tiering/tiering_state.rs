@@ -5,15 +5,15 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::RowError;
+use blockraft_catalog::ReadRowError;
 use blockraft_catalog::tiering::CommandPosition;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 
 use crate::tiering::access_times::AccessTimes;
 use crate::tiering::host::TieringCatalog;
-use crate::tiering::ownership::KnownOwnership;
-use crate::tiering::policy::{ColdPolicy, disk_bytes_for};
+use crate::tiering::ownership::KnownPrefixOwnership;
+use crate::tiering::policy::{TieringPolicy, disk_bytes_for};
 use crate::tiering::promotion_queue::PromotionQueue;
 
 /// A member's local bytes and present failures.
@@ -31,7 +31,7 @@ pub struct TieringState {
     pub(crate) oldest_check: Mutex<Option<u64>>,
     pub(crate) access_times: Mutex<AccessTimes>,
     pub(crate) promotion_queue: PromotionQueue,
-    pub(crate) ownership: KnownOwnership,
+    pub(crate) ownership: KnownPrefixOwnership,
     suspects: Mutex<BTreeSet<CommandPosition>>,
     failures: Mutex<BTreeMap<&'static str, String>>,
 }
@@ -94,13 +94,13 @@ impl TieringState {
 
     /// Whether the local capacity is nearly used up.
     #[must_use]
-    pub fn is_nearly_full(&self, policy: &ColdPolicy) -> bool {
+    pub fn is_nearly_full(&self, policy: &TieringPolicy) -> bool {
         policy.is_crowded_by(self.local_bytes())
     }
 
     /// Whether a put should wait a moment: the local capacity is nearly used up, and packs keep freeing space.
     #[must_use]
-    pub fn should_delay_put(&self, policy: &ColdPolicy, now: Duration) -> bool {
+    pub fn should_delay_put(&self, policy: &TieringPolicy, now: Duration) -> bool {
         let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
         self.is_nearly_full(policy) && since < policy.beat * MOVING_BEATS
     }
@@ -148,7 +148,7 @@ impl TieringState {
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub fn read_replacement(&self, rows: &TieringCatalog) -> Result<(), RowError> {
+    pub fn read_replacement(&self, rows: &TieringCatalog) -> Result<(), ReadRowError> {
         self.ownership.read_record(rows)
     }
 

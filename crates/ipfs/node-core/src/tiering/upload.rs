@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, ColdChange, CommandPosition, PackRecord};
+use blockraft_catalog::tiering::{BlockOffsets, BlockTotals, BucketTier, CommandPosition, PackRecord, TieringChange};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::packs::index::Index;
 use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringHost;
-use crate::tiering::policy::ColdPolicy;
+use crate::tiering::policy::TieringPolicy;
 use crate::tiering::prefix::{BucketPrefix, object_of};
 
 /// Stores packs, and knows the packs that are under way.
@@ -45,7 +45,7 @@ struct InFlightUpload(Arc<Mutex<BTreeSet<u32>>>, u32);
 impl PackUploader {
     /// Whether a pack with `amount` is closed before a block of `next` bytes.
     #[must_use]
-    pub fn is_full(policy: &ColdPolicy, amount: BlockTotals, next: u32) -> bool {
+    pub fn is_full(policy: &TieringPolicy, amount: BlockTotals, next: u32) -> bool {
         let full = policy.full_pack_bytes();
         amount.blocks > 0 && (full <= amount.bytes || full < next.into() || amount.blocks >= BLOCKS_MAX as u64)
     }
@@ -53,8 +53,13 @@ impl PackUploader {
     /// Stores visible blocks as one pack, and records their locations. Close packs as [`is_full`](Self::is_full) says.
     ///
     /// # Errors
-    /// See [`ColdError`].
-    pub async fn store(&self, host: &dyn TieringHost, tier: &BucketTier, blocks: Vec<Block>) -> Result<(), ColdError> {
+    /// See [`TieringError`].
+    pub async fn store(
+        &self,
+        host: &dyn TieringHost,
+        tier: &BucketTier,
+        blocks: Vec<Block>,
+    ) -> Result<(), TieringError> {
         let prefix = host.prefix(tier).await?;
         let seen = CommandPosition::end_of(host.rows().state().position.index);
         let mut pack_buffer = PackBuffer::new(blocks.iter().map(|block| block.bytes().len() as u32));
@@ -70,15 +75,15 @@ impl PackUploader {
         tier: &BucketTier,
         PackBuffer { pack, written, .. }: PackBuffer,
         seen: CommandPosition,
-    ) -> Result<Option<ReservedPack>, ColdError> {
+    ) -> Result<Option<ReservedPack>, TieringError> {
         let Some((bytes, index)) = pack.map(OpenPack::close) else { return Ok(None) };
         let nonce = host.random();
         let length = bytes.len() as u32;
         let time = host.seconds();
         self.nonces.lock().insert(nonce);
         let _in_flight = InFlightUpload(Arc::clone(&self.nonces), nonce);
-        let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen, time }).await?;
-        let pack = host.rows().pack(id)?.value.ok_or(ColdError::Outdated)?;
+        let id = host.change(tier, TieringChange::Reserve { nonce, length, written, seen, time }).await?;
+        let pack = host.rows().pack(id)?.value.ok_or(TieringError::Outdated)?;
         Ok(Some(ReservedPack { pack, bytes, index, _in_flight }))
     }
 
@@ -114,7 +119,7 @@ impl ReservedPack {
         host: &dyn TieringHost,
         tier: &BucketTier,
         prefix: &BucketPrefix,
-    ) -> Result<CommandPosition, ColdError> {
+    ) -> Result<CommandPosition, TieringError> {
         let Self { pack, bytes, index, _in_flight } = self;
         let object = object_of(&pack);
         let digest = |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes);
@@ -124,13 +129,13 @@ impl ReservedPack {
         prefix.put(&object.index_key(), index.encode()).await?;
         let stored = prefix.read(&object.pack_key(), 0..pack.length.into()).await?;
         if host.aside(digest(stored.unwrap_or_default())).await? != written {
-            return Err(ColdError::NotStored { key: prefix.path(&object.pack_key()) });
+            return Err(TieringError::NotStored { key: prefix.path(&object.pack_key()) });
         }
         let offsets: Vec<_> = index.blocks.into_iter().map(|(name, offset, _)| (name, offset)).collect();
         for offsets in BlockOffsets::lists(&offsets) {
-            host.change(tier, ColdChange::Locate(pack.id, offsets)).await?;
+            host.change(tier, TieringChange::Locate(pack.id, offsets)).await?;
         }
-        host.change(tier, ColdChange::Seal(pack.id)).await?;
+        host.change(tier, TieringChange::Seal(pack.id)).await?;
         Ok(pack.id)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak, mpsc};
 
 use blockraft_catalog::audit::AuditError;
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_protocol::client::{AuditFinding, AuditScope};
+use blockraft_protocol::client::{AuditFinding, CatalogAuditScope};
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -13,7 +13,7 @@ use tracing::{error, warn};
 
 use crate::audit::records::AuditRecords;
 use crate::runtime;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 
 /// The latest audit read. A reading thread exits as soon as the slot for its finding is dropped.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ pub(crate) struct AuditReadState {
 pub(super) struct AuditReadStarter {
     pub(super) readings: Arc<AuditReadState>,
     pub(super) rows: CatalogReader<Arc<dyn Table>>,
-    pub(super) work_token: WorkToken,
+    pub(super) work_token: DiskWorkGuard,
 }
 
 impl AuditReadState {
@@ -78,7 +78,7 @@ impl Drop for AuditReadStarter {
 
 fn read(
     rows: CatalogReader<Arc<dyn Table>>,
-    scope: AuditScope,
+    scope: CatalogAuditScope,
     viewing: mpsc::SyncSender<()>,
     finding_slot: &Weak<OnceLock<AuditFinding>>,
 ) -> Result<AuditFinding, AuditError> {
@@ -86,7 +86,7 @@ fn read(
     drop(viewing);
     let should_continue = || finding_slot.strong_count() > 0;
     let digest = export.digest(&should_continue)?;
-    let recount = (scope == AuditScope::Holds).then(|| export.recount(&should_continue)).transpose()?;
+    let recount = (scope == CatalogAuditScope::Holds).then(|| export.recount(&should_continue)).transpose()?;
     for fault in recount.iter().flat_map(|recount| &recount.examples) {
         error!(%fault, "holds_miscounted");
     }

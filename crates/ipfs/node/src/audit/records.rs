@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
-use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, ReferenceTarget, RowError, Table};
-use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
+use blockraft_catalog::{
+    CatalogReader, Label, ReadRowError, Reference, ReferenceChange, ReferenceTarget, Table, ValueAtLogPosition,
+};
+use blockraft_protocol::client::{AuditFinding, CatalogAlarm, CatalogAudit, CatalogAuditScope};
 use blockraft_types::{LogIndex, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,16 +19,16 @@ pub(crate) struct AuditRecords(BTreeMap<String, Reference>);
 #[derive(Clone, Copy)]
 pub(super) struct AuditRound {
     pub(super) index: LogIndex,
-    pub(super) scope: AuditScope,
+    pub(super) scope: CatalogAuditScope,
     /// In seconds since 1970.
     pub(super) begun: u64,
 }
 
 impl AuditRecords {
-    pub(crate) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<AsOf<Self>, RowError> {
-        let AsOf { position, value } = rows.references(AUDIT_REFERENCES, None, LIST_LIMIT_MAX)?;
+    pub(crate) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<ValueAtLogPosition<Self>, ReadRowError> {
+        let ValueAtLogPosition { position, value } = rows.references(AUDIT_REFERENCES, None, LIST_LIMIT_MAX)?;
         let named = value.references.into_iter().map(|(name, reference)| (name.into(), reference));
-        Ok(AsOf { position, value: Self(named.collect()) })
+        Ok(ValueAtLogPosition { position, value: Self(named.collect()) })
     }
 
     pub(super) fn round(&self) -> Option<AuditRound> {
@@ -35,8 +37,12 @@ impl AuditRecords {
     }
 
     /// The change that begins a round.
-    pub(crate) fn begin(&self, scope: AuditScope, now: u64) -> ReferenceChange {
-        let scope = if scope == AuditScope::Digests && self.alarm().is_some() { AuditScope::Holds } else { scope };
+    pub(crate) fn begin(&self, scope: CatalogAuditScope, now: u64) -> ReferenceChange {
+        let scope = if scope == CatalogAuditScope::Digests && self.alarm().is_some() {
+            CatalogAuditScope::Holds
+        } else {
+            scope
+        };
         self.change(AUDIT_ROUND, Some((scope, now)))
     }
 
@@ -57,7 +63,7 @@ impl AuditRecords {
             audit.begun = begun;
             audit.members = members.iter().map(|node| (*node, finding(*node))).collect();
             // Equal digests alone don't refute wrong counts.
-            let is_refuted = audit.uncompared() == 0 && scope != AuditScope::Digests;
+            let is_refuted = audit.uncompared() == 0 && scope != CatalogAuditScope::Digests;
             audit.alarm = fault_among(&audit.members).or(self.alarm().filter(|_| !is_refuted));
         }
         audit.is_in_force = audit.alarm == self.alarm();

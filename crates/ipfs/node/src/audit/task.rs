@@ -12,7 +12,7 @@ use core::error::Error;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAudit};
+use blockraft_protocol::client::{AuditFinding, CatalogAudit, CatalogAuditScope};
 use blockraft_types::{NodeId, Role};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info};
@@ -21,10 +21,10 @@ use crate::audit::reading::AuditReadStarter;
 use crate::audit::records::AuditRecords;
 use crate::node::{Node, NodeState};
 use crate::scrub::state::now;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 
 /// Takes part in rounds from this call on, until the future or the last handle of the node is dropped.
-pub(crate) fn audit(shared: &Arc<NodeState>, work_token: WorkToken) -> impl Future<Output = ()> + use<> {
+pub(crate) fn audit(shared: &Arc<NodeState>, work_token: DiskWorkGuard) -> impl Future<Output = ()> + use<> {
     let starter =
         AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
     let hook: Arc<dyn Fn() + Send + Sync> = Arc::new(move || starter.begin());
@@ -97,8 +97,8 @@ impl Auditor {
             self.transferred = Some(Instant::now());
         }
         let (period, scope) = match self.wants_recount {
-            true => (Some(Duration::ZERO), AuditScope::Holds),
-            false => (node.scrub_status().policy.period.filter(|_| leads), AuditScope::Digests),
+            true => (Some(Duration::ZERO), CatalogAuditScope::Holds),
+            false => (node.scrub_status().policy.period.filter(|_| leads), CatalogAuditScope::Digests),
         };
         let age = Duration::from_secs(now().abs_diff(audit.begun));
         if period.is_some_and(|period| is_due(&audit, period, age, self.started.elapsed()))

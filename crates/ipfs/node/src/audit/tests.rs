@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{ClusterVersion, MemoryTable, Table};
 use blockraft_log::MemoryDisk;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
-use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit, DumpOperation};
+use blockraft_protocol::client::{AuditFinding, CatalogAlarm, CatalogAudit, CatalogAuditScope, DumpOperation};
 use blockraft_table::{Change, KeyRange, WriteBatch};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
@@ -15,7 +15,7 @@ use futures::future::join_all;
 
 use crate::audit::records::fault_among;
 use crate::audit::task::is_due;
-use crate::gc::sweep::CollectError;
+use crate::gc::sweep::GcPageError;
 use crate::node::Node;
 use crate::parts::Parts;
 use crate::read::read_error::ReadError;
@@ -54,7 +54,7 @@ async fn trio() -> (Vec<Node>, [MemoryTable; 3], [WriteBatch; 2]) {
 }
 
 /// The alarm after a round in which `away` members didn't report.
-async fn compare(node: &Node, scope: AuditScope, away: usize) -> Option<CatalogAlarm> {
+async fn compare(node: &Node, scope: CatalogAuditScope, away: usize) -> Option<CatalogAlarm> {
     until(async || node.begin_catalog_audit(scope).await.is_ok()).await;
     until(async || node.catalog_audit().await.is_ok_and(|audit| audit.uncompared() == away && audit.is_in_force)).await;
     node.catalog_audit().await.unwrap().alarm
@@ -76,13 +76,13 @@ async fn a_named_member_neither_leads_nor_serves_backups() {
     };
     until(leads).await;
     tables[2].write(lose).unwrap();
-    assert!(compare(&nodes[0], AuditScope::Digests, 0).await.is_some());
+    assert!(compare(&nodes[0], CatalogAuditScope::Digests, 0).await.is_some());
     assert!(!serves_backups(&nodes[0]).await, "the majority may be wrong until the recount");
-    assert!(compare(&nodes[0], AuditScope::Holds, 0).await.is_some());
+    assert!(compare(&nodes[0], CatalogAuditScope::Holds, 0).await.is_some());
     until(async || nodes[..2].iter().any(Node::is_leader)).await;
     assert_eq!(join_all(nodes.iter().map(serves_backups)).await, [true, true, false]);
     tables[2].write(restore).unwrap();
-    assert_eq!(compare(&nodes[0], AuditScope::Holds, 0).await, None);
+    assert_eq!(compare(&nodes[0], CatalogAuditScope::Holds, 0).await, None);
     assert!(serves_backups(&nodes[2]).await);
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
@@ -98,20 +98,20 @@ async fn a_differing_member_stops_the_gc_until_all_members_are_found_equal() {
         }
     };
     tokio::select! {
-        alarm = compare(node, AuditScope::Holds, 0) => assert_eq!(alarm, None),
+        alarm = compare(node, CatalogAuditScope::Holds, 0) => assert_eq!(alarm, None),
         () = writes => {}
     }
     tables[2].write(lose.clone()).unwrap();
-    assert_eq!(compare(node, AuditScope::Digests, 0).await, differs);
-    assert!(matches!(nodes[1].collect(None, 10).await, Err(CollectError::Suspect)));
-    assert_eq!(compare(node, AuditScope::AcceptCounts, 0).await, differs);
+    assert_eq!(compare(node, CatalogAuditScope::Digests, 0).await, differs);
+    assert!(matches!(nodes[1].collect(None, 10).await, Err(GcPageError::Suspect)));
+    assert_eq!(compare(node, CatalogAuditScope::AcceptCounts, 0).await, differs);
     tables[2].write(restore).unwrap();
-    assert_eq!(compare(node, AuditScope::Digests, 0).await, None);
+    assert_eq!(compare(node, CatalogAuditScope::Digests, 0).await, None);
 
     tables[2].write(lose).unwrap();
-    assert_eq!(compare(node, AuditScope::Digests, 0).await, differs);
+    assert_eq!(compare(node, CatalogAuditScope::Digests, 0).await, differs);
     nodes[2].shutdown().await;
-    assert_eq!(compare(node, AuditScope::Digests, 1).await, differs, "an absent member isn't equal");
+    assert_eq!(compare(node, CatalogAuditScope::Digests, 1).await, differs, "an absent member isn't equal");
     join_all(nodes.iter().map(Node::shutdown)).await;
 }
 
@@ -121,13 +121,13 @@ async fn equal_wrong_counts_stop_the_gc_until_they_are_accepted() {
     let node = &nodes[0];
     put(node, 1).await;
     tables.iter().for_each(|table| table.write(lose.clone()).unwrap());
-    assert_eq!(compare(node, AuditScope::Digests, 0).await, None);
-    for scope in [AuditScope::Holds, AuditScope::Digests] {
+    assert_eq!(compare(node, CatalogAuditScope::Digests, 0).await, None);
+    for scope in [CatalogAuditScope::Holds, CatalogAuditScope::Digests] {
         assert_eq!(compare(node, scope, 0).await, Some(CatalogAlarm::Miscounted));
     }
     assert!(!serves_backups(node).await);
-    assert!(matches!(node.collect(None, 10).await, Err(CollectError::Suspect)));
-    assert_eq!(compare(node, AuditScope::AcceptCounts, 0).await, None);
+    assert!(matches!(node.collect(None, 10).await, Err(GcPageError::Suspect)));
+    assert_eq!(compare(node, CatalogAuditScope::AcceptCounts, 0).await, None);
     assert_eq!(node.collect(None, 10).await.unwrap().blocks, 1);
     join_all(nodes.iter().map(Node::shutdown)).await;
 }

@@ -6,7 +6,7 @@ use core::error::Error;
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, VouchedBlock, WriteError};
-use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
 use tokio::time::timeout;
 use tracing::warn;
 
@@ -14,13 +14,13 @@ use tracing::warn;
 pub(crate) async fn write_one(
     store: &dyn BlockStore,
     block: VouchedBlock,
-    space: WriteSpace,
+    space: WriteSpaceAllowance,
 ) -> Result<(), WriteError> {
     match (store.vouched(), space) {
-        (Some(store), WriteSpace::Common) => store.put_vouched(&[block]).await.map(drop),
-        (Some(store), WriteSpace::Reserve) => store.put_vouched_reserved(block).await.map(drop),
-        (None, WriteSpace::Common) => store.put(block.verify()?).await.map(drop),
-        (None, WriteSpace::Reserve) => store.put_reserved(block.verify()?).await.map(drop),
+        (Some(store), WriteSpaceAllowance::Common) => store.put_vouched(&[block]).await.map(drop),
+        (Some(store), WriteSpaceAllowance::Reserve) => store.put_vouched_reserved(block).await.map(drop),
+        (None, WriteSpaceAllowance::Common) => store.put(block.verify()?).await.map(drop),
+        (None, WriteSpaceAllowance::Reserve) => store.put_reserved(block.verify()?).await.map(drop),
     }
 }
 
@@ -66,7 +66,7 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
         match write_together(store, group).await {
             Err(WriteError::Full { .. } | WriteError::TooManyFiles) => {
                 for block in group {
-                    write_one(store, block.clone(), WriteSpace::Reserve).await?;
+                    write_one(store, block.clone(), WriteSpaceAllowance::Reserve).await?;
                 }
             }
             written => written?,

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 /// The waiting blocks.
 #[derive(Debug)]
-pub(crate) struct DeferredStores {
+pub(crate) struct DeferredBlockWrites {
     delay: Duration,
     waiting: Mutex<DeferredBlocks>,
     /// Notified when enough blocks are waiting to justify a sync.
@@ -26,7 +26,7 @@ struct DeferredBlocks {
     bytes: usize,
 }
 
-impl DeferredStores {
+impl DeferredBlockWrites {
     /// The data plane counts the delay as part of the write, so the delay stays well below the store's `stall_time`.
     pub(crate) fn new(stall_time: Duration) -> Self {
         Self { delay: DELAY_MAX.min(stall_time / 6), waiting: Mutex::default(), filled: Notify::new() }
@@ -84,7 +84,7 @@ mod tests {
     use blockraft_blocks::{Block, HashCode, VouchedBlock};
     use tokio::time::Instant;
 
-    use super::{DELAY_MAX, DeferredStores, Duration, FULL_BLOCKS, FULL_BYTES};
+    use super::{DELAY_MAX, DeferredBlockWrites, Duration, FULL_BLOCKS, FULL_BYTES};
 
     fn blocks(content: &'static str) -> Vec<VouchedBlock> {
         vec![Block::hash(HashCode::Sha2_256, content).into()]
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn one_of_those_that_bring_blocks_stores_all() {
-        let deferred = DeferredStores::new(Duration::from_secs(1));
+        let deferred = DeferredBlockWrites::new(Duration::from_secs(1));
         assert!(!deferred.add(Vec::new()));
         assert!(deferred.add(blocks("a")));
         assert!(!deferred.add(blocks("b")));
@@ -111,7 +111,7 @@ mod tests {
             (long(FULL_BYTES - 2), long(1), DELAY_MAX),
             (long(FULL_BYTES - 1), long(1), Duration::ZERO),
         ] {
-            let deferred = DeferredStores::new(Duration::from_secs(1));
+            let deferred = DeferredBlockWrites::new(Duration::from_secs(1));
             let begun = Instant::now();
             assert!(deferred.add(first));
             tokio::join!(biased; deferred.due(), async { assert!(!deferred.add(second)) });
@@ -128,7 +128,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_short_stall_time_shortens_the_delay() {
         let begun = Instant::now();
-        DeferredStores::new(Duration::from_millis(60)).due().await;
+        DeferredBlockWrites::new(Duration::from_millis(60)).due().await;
         assert_eq!(begun.elapsed(), Duration::from_millis(10));
     }
 }

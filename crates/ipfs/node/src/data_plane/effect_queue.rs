@@ -8,10 +8,10 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_node_core::payloads::ExchangeEffect;
-use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
 use blockraft_node_core::payloads::message::ExchangeMessage;
-use blockraft_node_core::payloads::ticket::{PutId, ServeTicket};
-use blockraft_types::{NodeId, RemoteTicket};
+use blockraft_node_core::payloads::ticket::{PeerReadId, PutId};
+use blockraft_types::{NodeId, RemoteRequestId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
@@ -35,16 +35,16 @@ pub(crate) struct QueuedEffects {
 pub(crate) struct PeerBatch {
     pub(crate) messages: Vec<ExchangeMessage>,
     /// Small blocks.
-    pub(crate) pushes: Vec<(RemoteTicket, VouchedBlock)>,
-    pub(crate) serves: Vec<ServeJob>,
+    pub(crate) pushes: Vec<(RemoteRequestId, VouchedBlock)>,
+    pub(crate) serves: Vec<PeerBlockReadJob>,
 }
 
 /// A block to read for a peer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ServeJob {
-    pub(crate) id: ServeTicket,
+pub(crate) struct PeerBlockReadJob {
+    pub(crate) id: PeerReadId,
     /// The ticket of the peer's fetch.
-    pub(crate) ticket: RemoteTicket,
+    pub(crate) ticket: RemoteRequestId,
     pub(crate) name: Multihash,
 }
 
@@ -79,13 +79,13 @@ impl QueuedEffects {
             ExchangeEffect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
                 self.parcels.entry(to).or_default().pushes.push((ticket, payload));
             }
-            ExchangeEffect::Store { payload, space: WriteSpace::Common, .. }
+            ExchangeEffect::Store { payload, space: WriteSpaceAllowance::Common, .. }
                 if payload.bytes().len() <= SMALL_BYTES_MAX =>
             {
                 self.stores.push(payload);
             }
             ExchangeEffect::Serve { to, serve, ticket, name } => {
-                self.parcels.entry(to).or_default().serves.push(ServeJob { id: serve, ticket, name });
+                self.parcels.entry(to).or_default().serves.push(PeerBlockReadJob { id: serve, ticket, name });
             }
             ExchangeEffect::Stat { name } => self.stats.push(name),
             ExchangeEffect::Delete { name } => self.deletes.push(name),

@@ -9,37 +9,37 @@ use std::sync::Arc;
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_node_core::member::applied_feed::AppliedFeed;
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::applied_feed::AppliedEntrySender;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
 use blockraft_node_core::member::snapshot::{SnapshotImportJob, sent_row};
-use blockraft_node_core::payloads::effect::WriteSpace;
-use blockraft_node_core::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
-use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
+use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
+use blockraft_node_core::payloads::input::{PeerReadOutcome, PushOutcome, StoreFailure};
+use blockraft_node_core::payloads::message::{BulkTransferHeader, ExchangeMessage};
 use blockraft_node_core::payloads::payload::BlockDescriptor;
-use blockraft_node_core::payloads::ticket::{CheckTicket, ExportTicket};
+use blockraft_node_core::payloads::ticket::{CatalogQueryId, SnapshotExportId};
 use blockraft_node_core::payloads::{ExchangeEffect, ExchangeInput, SnapshotChunk};
 use blockraft_node_core::tiering::TieringState;
 use blockraft_protocol::snapshot::{SnapshotRow, encode_rows};
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::frames::frame::EncodeError;
-use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
+use blockraft_types::{BodyDigest, NodeId, RemoteRequestId};
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, trace, warn};
 
 use crate::data_plane::block_writes::{write_one, write_together};
-use crate::data_plane::deferred_stores::DeferredStores;
-use crate::data_plane::effect_queue::{EffectReceiver, PeerBatch, QueuedEffects, ServeJob};
-use crate::data_plane::exchange_frame::{self, DeliveryReason, GROUP_MEMBERS_MAX};
+use crate::data_plane::deferred_stores::DeferredBlockWrites;
+use crate::data_plane::effect_queue::{EffectReceiver, PeerBatch, PeerBlockReadJob, QueuedEffects};
+use crate::data_plane::exchange_frame::{self, BlockDeliveryReason, GROUP_MEMBERS_MAX};
 use crate::data_plane::group_gate::InputBatch;
-use crate::data_plane::snapshot_tasks::OpenExports;
+use crate::data_plane::snapshot_tasks::OpenSnapshotExports;
 use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::scrub::state::ScrubState;
 use crate::waiters::{PayloadWaiters, RepairOutcome};
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 use crate::write::put_timer::PutTimer;
 
 /// Performs the data plane's effects. Cheap to clone: every task gets a clone.
@@ -49,11 +49,11 @@ pub(crate) struct EffectExecutor {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
-    pub(crate) inline: Arc<InlinePending>,
-    pub(crate) deferred: Arc<DeferredStores>,
+    pub(crate) inline: Arc<PendingInlineBlocks>,
+    pub(crate) deferred: Arc<DeferredBlockWrites>,
     pub(crate) waiting: Arc<PayloadWaiters>,
-    pub(crate) applied_feed: Arc<AppliedFeed<VouchedBlock>>,
-    pub(crate) exports: Arc<OpenExports>,
+    pub(crate) applied_feed: Arc<AppliedEntrySender<VouchedBlock>>,
+    pub(crate) exports: Arc<OpenSnapshotExports>,
     /// Jobs for the snapshot import task. The data plane requests one job at a time.
     pub(crate) imports: mpsc::UnboundedSender<SnapshotImportJob>,
     pub(crate) put_timer: Arc<PutTimer>,
@@ -62,7 +62,7 @@ pub(crate) struct EffectExecutor {
     pub(crate) scrub: watch::Sender<ScrubState>,
     /// Fields are dropped in declaration order, so all storage handles are released before this token.
     #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
-    pub(crate) work_token: WorkToken,
+    pub(crate) work_token: DiskWorkGuard,
 }
 
 impl EffectExecutor {
@@ -120,7 +120,7 @@ impl EffectExecutor {
                 self.spawn(|executor| async move { executor.push(to, ticket, &payload).await });
             }
             ExchangeEffect::Serve { to, serve, ticket, name } => {
-                self.serve_alone(to, ServeJob { id: serve, ticket, name });
+                self.serve_alone(to, PeerBlockReadJob { id: serve, ticket, name });
             }
             ExchangeEffect::InlineStored { index, name } => self.inline.stored(index, &name),
             ExchangeEffect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
@@ -164,7 +164,7 @@ impl EffectExecutor {
 
     /// A method, so that a closure captures all of `self`. A closure that names fields captures only those, and the
     /// work token would be dropped before the work is done.
-    fn check_rows(&self, ticket: CheckTicket, names: Vec<Multihash>) {
+    fn check_rows(&self, ticket: CatalogQueryId, names: Vec<Multihash>) {
         self.applied_feed.check_rows(&self.rows, ticket, names);
     }
 
@@ -186,7 +186,7 @@ impl EffectExecutor {
         }
     }
 
-    async fn store(&self, block: VouchedBlock, space: WriteSpace) {
+    async fn store(&self, block: VouchedBlock, space: WriteSpaceAllowance) {
         let name = *block.multihash();
         let length = block.bytes().len();
         let begun = Instant::now();
@@ -213,7 +213,7 @@ impl EffectExecutor {
             }));
         }
         for block in blocks {
-            self.store(block, WriteSpace::Common).await;
+            self.store(block, WriteSpaceAllowance::Common).await;
         }
     }
 
@@ -318,8 +318,8 @@ impl EffectExecutor {
         }
     }
 
-    async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
-        let outcome = match exchange_frame::encode_blocks(DeliveryReason::Push, &pushes) {
+    async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteRequestId, VouchedBlock)>) {
+        let outcome = match exchange_frame::encode_blocks(BlockDeliveryReason::Push, &pushes) {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
@@ -340,24 +340,30 @@ impl EffectExecutor {
         }
     }
 
-    async fn push(&self, to: NodeId, ticket: RemoteTicket, block: &VouchedBlock) {
-        let header = BulkHeader::Push { ticket, name: *block.multihash() };
+    async fn push(&self, to: NodeId, ticket: RemoteRequestId, block: &VouchedBlock) {
+        let header = BulkTransferHeader::Push { ticket, name: *block.multihash() };
         let outcome = self.bulk(to, &header, block.bytes().clone(), Some(block.checksum())).await;
         self.tell_pushed(outcome, ExchangeInput::PushEnded { to, ticket, outcome }.into());
     }
 
-    async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<SnapshotChunk>) {
+    async fn send_chunk(
+        &self,
+        to: NodeId,
+        export: SnapshotExportId,
+        remote: RemoteRequestId,
+        chunk: Option<SnapshotChunk>,
+    ) {
         if let Some(SnapshotChunk { after, rows, rest, clients }) = chunk {
             let rows: Vec<SnapshotRow> = rows.iter().map(sent_row).collect();
             let body = Bytes::from(encode_rows(&rows, &clients));
-            let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
+            let header = BulkTransferHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
             self.bulk(to, &header, body, None).await;
         }
         self.tell(ExchangeInput::ChunkSent { export });
     }
 
     /// Groups the small stored blocks into shared transfers, and serves all other blocks separately.
-    async fn serve_by_length(&self, to: NodeId, serves: Vec<ServeJob>) {
+    async fn serve_by_length(&self, to: NodeId, serves: Vec<PeerBlockReadJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
         let mut group = Vec::new();
@@ -382,7 +388,7 @@ impl EffectExecutor {
     }
 
     /// Serves small blocks with one read and one transfer. A block that the read doesn't return is retried separately.
-    async fn serve_together(&self, to: NodeId, serves: Vec<ServeJob>) {
+    async fn serve_together(&self, to: NodeId, serves: Vec<PeerBlockReadJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
         let mut blocks = Vec::new();
@@ -398,20 +404,20 @@ impl EffectExecutor {
         if blocks.is_empty() {
             return;
         }
-        let encoded = exchange_frame::encode_blocks(DeliveryReason::Fetched, &blocks);
+        let encoded = exchange_frame::encode_blocks(BlockDeliveryReason::Fetched, &blocks);
         // The body is a copy, and the data plane counts the bytes once.
         drop(blocks);
         if let Ok((header, body)) = encoded {
             self.transfer(to, Bulk { header, body }).await;
         }
-        self.tell(InputBatch::each(sent, |ticket| ExchangeInput::Served { ticket, outcome: ServeOutcome::Sent }));
+        self.tell(InputBatch::each(sent, |ticket| ExchangeInput::Served { ticket, outcome: PeerReadOutcome::Sent }));
     }
 
-    fn serve_alone(&self, to: NodeId, serve: ServeJob) {
+    fn serve_alone(&self, to: NodeId, serve: PeerBlockReadJob) {
         self.spawn(|executor| async move { executor.serve(to, serve).await });
     }
 
-    async fn serve(&self, to: NodeId, ServeJob { id, ticket, name }: ServeJob) {
+    async fn serve(&self, to: NodeId, PeerBlockReadJob { id, ticket, name }: PeerBlockReadJob) {
         let found = match self.inline.get(&name) {
             Some(block) => Ok(Lookup::Present(block)),
             None => self.blocks.get(name).await,
@@ -419,23 +425,23 @@ impl EffectExecutor {
         let outcome = match found {
             Ok(Lookup::Present(block)) => {
                 let checksum = block.checksum();
-                self.bulk(to, &BulkHeader::Fetched { ticket, name }, block.into_bytes(), Some(checksum)).await;
-                ServeOutcome::Sent
+                self.bulk(to, &BulkTransferHeader::Fetched { ticket, name }, block.into_bytes(), Some(checksum)).await;
+                PeerReadOutcome::Sent
             }
-            Ok(Lookup::Absent) => ServeOutcome::Absent,
+            Ok(Lookup::Absent) => PeerReadOutcome::Absent,
             Ok(Lookup::Damaged) => {
                 self.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
-                ServeOutcome::Damaged
+                PeerReadOutcome::Damaged
             }
             Err(error) => {
                 unreadable("get", &error);
-                ServeOutcome::Damaged
+                PeerReadOutcome::Damaged
             }
         };
         self.tell(ExchangeInput::Served { ticket: id, outcome });
     }
 
-    async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
+    async fn bulk(&self, to: NodeId, header: &BulkTransferHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
         let Ok(header) = exchange_frame::encode_bulk_header(header, checksum) else {
             return PushOutcome::Failed;
         };

@@ -3,8 +3,8 @@
 use core::ops::RangeInclusive;
 
 use blockraft_blocks::{Multihash, VouchedBlock};
-use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
-use blockraft_types::RemoteTicket;
+use blockraft_node_core::payloads::message::{BulkTransferHeader, ExchangeMessage};
+use blockraft_types::RemoteRequestId;
 use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
 use bytes::{Bytes, BytesMut};
@@ -13,18 +13,18 @@ use serde::{Deserialize, Serialize};
 
 /// The content of a bulk transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum BulkContent {
+pub(crate) enum BulkTransferContent {
     /// The single item that the header names. A block comes with its checksum, if the sender supplied one.
-    One(BulkHeader, Option<u32>),
+    One(BulkTransferHeader, Option<u32>),
     /// Small blocks in sequence.
-    Blocks(DeliveryReason, Vec<BatchedBlock>),
+    Blocks(BlockDeliveryReason, Vec<BatchedBlock>),
 }
 
 /// A small block in a shared transfer, to be stored by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BatchedBlock {
     /// The ticket of the push or of the fetch.
-    pub(crate) ticket: RemoteTicket,
+    pub(crate) ticket: RemoteRequestId,
     /// The block.
     pub(crate) name: Multihash,
     /// The block's length in bytes.
@@ -35,19 +35,19 @@ pub(crate) struct BatchedBlock {
 
 /// Why the blocks of a shared transfer are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DeliveryReason {
+pub(crate) enum BlockDeliveryReason {
     /// A put sends them ahead of its entry.
     Push,
     /// The receiver has asked for them.
     Fetched,
 }
 
-impl DeliveryReason {
+impl BlockDeliveryReason {
     /// The header for a transfer of one block alone.
-    pub(crate) const fn header(self, ticket: RemoteTicket, name: Multihash) -> BulkHeader {
+    pub(crate) const fn header(self, ticket: RemoteRequestId, name: Multihash) -> BulkTransferHeader {
         match self {
-            Self::Push => BulkHeader::Push { ticket, name },
-            Self::Fetched => BulkHeader::Fetched { ticket, name },
+            Self::Push => BulkTransferHeader::Push { ticket, name },
+            Self::Fetched => BulkTransferHeader::Fetched { ticket, name },
         }
     }
 
@@ -111,11 +111,11 @@ pub(crate) fn decode_messages(frame: Bytes) -> Result<Vec<ExchangeMessage>, Deco
 
 /// Writes the header for a transfer of at most [`GROUP_MEMBERS_MAX`] small blocks, and joins their bytes.
 pub(crate) fn encode_blocks(
-    delivery: DeliveryReason,
-    blocks: &[(RemoteTicket, VouchedBlock)],
+    delivery: BlockDeliveryReason,
+    blocks: &[(RemoteRequestId, VouchedBlock)],
 ) -> Result<(Bytes, Bytes), EncodeError> {
     let mut body = BytesMut::with_capacity(blocks.iter().map(|(_, block)| block.bytes().len()).sum());
-    let packed = |(ticket, block): &(RemoteTicket, VouchedBlock)| {
+    let packed = |(ticket, block): &(RemoteRequestId, VouchedBlock)| {
         body.extend_from_slice(block.bytes());
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
         BatchedBlock { ticket: *ticket, name: *block.multihash(), length, checksum: block.checksum() }
@@ -126,13 +126,13 @@ pub(crate) fn encode_blocks(
 }
 
 /// Reads the header of a bulk transfer.
-pub(crate) fn decode_transfer(frame: Bytes) -> Result<BulkContent, DecodeError> {
+pub(crate) fn decode_transfer(frame: Bytes) -> Result<BulkTransferContent, DecodeError> {
     if let Some(delivery) =
-        [DeliveryReason::Push, DeliveryReason::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark()))
+        [BlockDeliveryReason::Push, BlockDeliveryReason::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark()))
     {
-        return decode_group(frame, "blocks").map(|blocks| BulkContent::Blocks(delivery, blocks));
+        return decode_group(frame, "blocks").map(|blocks| BulkTransferContent::Blocks(delivery, blocks));
     }
-    decode_bulk_header(frame).map(|(header, checksum)| BulkContent::One(header, checksum))
+    decode_bulk_header(frame).map(|(header, checksum)| BulkTransferContent::One(header, checksum))
 }
 
 pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
@@ -149,12 +149,12 @@ fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result
 }
 
 /// Writes the header of a bulk transfer, with the checksum taken before the block was hashed.
-pub(crate) fn encode_bulk_header(header: &BulkHeader, checksum: Option<u32>) -> Result<Bytes, EncodeError> {
+pub(crate) fn encode_bulk_header(header: &BulkTransferHeader, checksum: Option<u32>) -> Result<Bytes, EncodeError> {
     let checksum = checksum.map(|checksum| Bytes::copy_from_slice(&checksum.to_le_bytes()));
     frame::encode(FrameKind::Exchange, header, checksum.into_iter().collect()).map(frame::Frame::into_contiguous)
 }
 
-fn decode_bulk_header(frame: Bytes) -> Result<(BulkHeader, Option<u32>), DecodeError> {
+fn decode_bulk_header(frame: Bytes) -> Result<(BulkTransferHeader, Option<u32>), DecodeError> {
     let (header, checksum) = frame::decode(FrameKind::Exchange, frame)?;
     let checksum = match checksum.as_ref() {
         [] => None,

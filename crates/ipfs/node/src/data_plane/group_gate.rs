@@ -7,15 +7,15 @@ use core::fmt;
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
-use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
-use blockraft_node_core::member::gate::NodeGate;
-use blockraft_node_core::payloads::{Exchange, ExchangeEffect, ExchangeInput};
+use blockraft_driver::gate::{AppendGate, AppendGateUpdates, LogEvent, ProposalAdmissionDecision, SnapshotSupport};
+use blockraft_node_core::member::gate::DataPlaneAppendGate;
+use blockraft_node_core::payloads::{ExchangeEffect, ExchangeInput, PayloadExchange};
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::data_plane::effect_queue::{self, EffectReceiver, EffectSender};
-use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::log_holds::LogCompactionHolds;
 use crate::runtime;
 use crate::simulation::TaskEvent;
 
@@ -26,7 +26,7 @@ pub(crate) enum InputBatch {
     Call(ExchangeCall),
 }
 
-type ExchangeCall = Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>;
+type ExchangeCall = Box<dyn FnOnce(&mut PayloadExchange<VouchedBlock>) + Send>;
 
 impl InputBatch {
     /// An input for each item, in order. The loop calls `input`, which must not block.
@@ -50,23 +50,23 @@ impl fmt::Debug for InputBatch {
     }
 }
 
-/// A [`NodeGate`] whose events are [`InputBatch`].
+/// A [`DataPlaneAppendGate`] whose events are [`InputBatch`].
 #[derive(Debug)]
-pub(crate) struct GroupGate {
-    gate: NodeGate<VouchedBlock>,
+pub(crate) struct BatchedInputGate {
+    gate: DataPlaneAppendGate<VouchedBlock>,
     /// Receives the effects that weren't caused by an input. Empty between calls, so that all effects enter the queue
     /// in order.
     channel: mpsc::UnboundedReceiver<ExchangeEffect<VouchedBlock>>,
     effects: EffectSender,
-    holds: LogHolds,
+    holds: LogCompactionHolds,
 }
 
-impl GroupGate {
+impl BatchedInputGate {
     /// Wraps `gate`, which sends its effects to `channel`.
     pub(crate) fn new(
-        gate: NodeGate<VouchedBlock>,
+        gate: DataPlaneAppendGate<VouchedBlock>,
         channel: mpsc::UnboundedReceiver<ExchangeEffect<VouchedBlock>>,
-        holds: LogHolds,
+        holds: LogCompactionHolds,
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
         let mut gate = Self { gate, channel, effects, holds };
@@ -75,7 +75,7 @@ impl GroupGate {
         (gate, receiver)
     }
 
-    fn call<T>(&mut self, call: impl FnOnce(&mut NodeGate<VouchedBlock>) -> T) -> T {
+    fn call<T>(&mut self, call: impl FnOnce(&mut DataPlaneAppendGate<VouchedBlock>) -> T) -> T {
         let result = call(&mut self.gate);
         self.forward_effects();
         result
@@ -88,18 +88,18 @@ impl GroupGate {
     }
 }
 
-impl AppendGate for GroupGate {
+impl AppendGate for BatchedInputGate {
     type Event = InputBatch;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
         self.call(|gate| gate.admit(entries))
     }
 
-    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> ProposalAdmissionDecision {
         self.call(|gate| gate.admit_proposal(ticket, body))
     }
 
-    fn handle(&mut self, inputs: InputBatch) -> GateChanges {
+    fn handle(&mut self, inputs: InputBatch) -> AppendGateUpdates {
         let inputs = match inputs {
             InputBatch::Each(inputs) => inputs,
             InputBatch::Call(call) => {
@@ -110,8 +110,8 @@ impl AppendGate for GroupGate {
         self.effects.send(|push| self.gate.handle_all(inputs, push))
     }
 
-    fn tick(&mut self) -> GateChanges {
-        self.call(NodeGate::tick)
+    fn tick(&mut self) -> AppendGateUpdates {
+        self.call(DataPlaneAppendGate::tick)
     }
 
     fn observe(&mut self, event: LogEvent<'_>) {

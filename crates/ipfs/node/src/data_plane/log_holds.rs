@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 
 /// The holds of one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LogHolds {
+pub(crate) struct LogCompactionHolds {
     holds: Arc<Mutex<Vec<Weak<LogIndex>>>>,
     /// Entries up to this index may be compacted despite holds.
     given: Arc<AtomicU64>,
 }
 
-impl LogHolds {
+impl LogCompactionHolds {
     /// Keeps the entries after `index` until the returned value is dropped.
     pub(crate) fn hold(&self, index: LogIndex) -> Arc<LogIndex> {
         let hold = Arc::new(index);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_catalog::{CatalogReader, Table};
-use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
 use blockraft_node_core::member::replay::{self, ReferencedBlock};
 use blockraft_node_core::payloads::{BlockDescriptor, ExchangeInput};
 use thiserror::Error;
@@ -29,7 +29,7 @@ pub(crate) struct LogRepair {
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     /// Blocks on their way into the store.
-    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) inline: Arc<PendingInlineBlocks>,
     pub(crate) scrub: watch::Sender<ScrubState>,
 }
 

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
-use blockraft_node_core::member::export_reader::ExportReader;
+use blockraft_catalog::{CatalogReader, ReadRowError, SnapshotImporter, Table};
+use blockraft_node_core::member::export_reader::SnapshotExportReader;
 use blockraft_node_core::member::snapshot::{SnapshotImportJob, manifest_of, perform};
-use blockraft_node_core::payloads::ticket::ExportTicket;
+use blockraft_node_core::payloads::ticket::SnapshotExportId;
 use blockraft_node_core::payloads::{ExchangeInput, SnapshotChunk};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
@@ -21,16 +21,16 @@ use tracing::{error, info};
 use crate::driver::NodeDriver;
 use crate::runtime;
 use crate::simulation::BlockingWork;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 
 /// Snapshots held open for other members.
 #[derive(Debug)]
-pub(crate) struct OpenExports {
+pub(crate) struct OpenSnapshotExports {
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
-    open: Mutex<BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>>,
+    open: Mutex<BTreeMap<SnapshotExportId, UnboundedSender<ChunkRequest>>>,
     // Fields are dropped in order, so the token is dropped last.
-    work_token: WorkToken,
+    work_token: DiskWorkGuard,
 }
 
 /// A request for rows.
@@ -42,14 +42,18 @@ struct ChunkRequest {
     reply: oneshot::Sender<SnapshotChunk>,
 }
 
-impl OpenExports {
-    pub(crate) const fn new(work_token: WorkToken, rows: CatalogReader<Arc<dyn Table>>, genesis: Membership) -> Self {
+impl OpenSnapshotExports {
+    pub(crate) const fn new(
+        work_token: DiskWorkGuard,
+        rows: CatalogReader<Arc<dyn Table>>,
+        genesis: Membership,
+    ) -> Self {
         Self { work_token, rows, genesis, open: Mutex::new(BTreeMap::new()) }
     }
 
     /// Opens an export on a dedicated thread, which ends when the export is closed or `self` is dropped. An export may
     /// live for long, so it takes no thread of the runtime.
-    pub(crate) fn begin(&self, export: ExportTicket, driver: NodeDriver) {
+    pub(crate) fn begin(&self, export: SnapshotExportId, driver: NodeDriver) {
         let (chunk_requests, asked) = unbounded_channel();
         let work_token = self.work_token.clone();
         let held = CatalogSnapshot { export, rows: self.rows.clone(), genesis: self.genesis.clone(), asked };
@@ -66,7 +70,7 @@ impl OpenExports {
     /// Reads rows; `None` if the export is closed or can't be read.
     pub(crate) async fn read(
         &self,
-        export: ExportTicket,
+        export: SnapshotExportId,
         after: Option<Multihash>,
         rows_max: usize,
         payload_bytes_max: u64,
@@ -76,11 +80,11 @@ impl OpenExports {
         chunk.await.ok()
     }
 
-    pub(crate) fn close(&self, export: ExportTicket) {
+    pub(crate) fn close(&self, export: SnapshotExportId) {
         self.open().remove(&export);
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>> {
+    fn open(&self) -> MutexGuard<'_, BTreeMap<SnapshotExportId, UnboundedSender<ChunkRequest>>> {
         // A panic can't leave the map half updated.
         self.open.lock()
     }
@@ -89,7 +93,7 @@ impl OpenExports {
 /// The catalog's state at one moment, read on a dedicated thread.
 #[derive(Debug)]
 struct CatalogSnapshot {
-    export: ExportTicket,
+    export: SnapshotExportId,
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
     asked: UnboundedReceiver<ChunkRequest>,
@@ -97,7 +101,7 @@ struct CatalogSnapshot {
 
 impl CatalogSnapshot {
     /// Holds the state and serves requests for rows until no sender is left. Blocks the thread.
-    async fn run(self, driver: NodeDriver, _at_work: WorkToken) {
+    async fn run(self, driver: NodeDriver, _at_work: DiskWorkGuard) {
         let Self { export, rows, genesis, mut asked } = self;
         runtime::delay(BlockingWork::Blocking).await;
         let held = rows.export();
@@ -107,11 +111,11 @@ impl CatalogSnapshot {
         let responding = async {
             let held = held?;
             info!(position = %held.manifest().state.position, "gives_snapshot");
-            let mut chunks = ExportReader::new(&held)?;
+            let mut chunks = SnapshotExportReader::new(&held)?;
             while let Some(chunk_request) = asked.recv().await {
                 chunk_request.respond_from(&mut chunks)?;
             }
-            Ok::<_, RowError>(())
+            Ok::<_, ReadRowError>(())
         };
         if let Err(error) = responding.await {
             error!(error = &error as &dyn std::error::Error, "snapshot_unreadable");
@@ -120,7 +124,7 @@ impl CatalogSnapshot {
 }
 
 impl ChunkRequest {
-    fn respond_from(self, chunks: &mut ExportReader<'_>) -> Result<(), RowError> {
+    fn respond_from(self, chunks: &mut SnapshotExportReader<'_>) -> Result<(), ReadRowError> {
         let Self { after, rows_max, payload_bytes_max, reply } = self;
         if let Some(chunk) = chunks.chunk(after, rows_max, payload_bytes_max)? {
             // The caller may have stopped waiting.
@@ -133,7 +137,7 @@ impl ChunkRequest {
 /// Imports snapshots, one after the other, until the queue is closed.
 pub(crate) async fn import_all(
     // Arguments are dropped in reverse order, so the token outlives the others.
-    work_token: WorkToken,
+    work_token: DiskWorkGuard,
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<SnapshotImportJob>,
     driver: NodeDriver,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
-use blockraft_catalog::{CatalogReader, RowError, Table};
+use blockraft_catalog::{CatalogReader, ReadRowError, Table};
 use blockraft_node_core::payloads::ExchangeStatus;
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_types::LogIndex;
@@ -17,16 +17,16 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::log_holds::LogCompactionHolds;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 
 /// The dumps of one node.
 #[derive(Debug)]
 pub(crate) struct OpenDumps {
     rows: CatalogReader<Arc<dyn Table>>,
-    holds: LogHolds,
+    holds: LogCompactionHolds,
     status: watch::Receiver<ExchangeStatus>,
     /// `None` once the node stops.
     running: Mutex<Option<RunningDumps>>,
@@ -35,22 +35,22 @@ pub(crate) struct OpenDumps {
 #[derive(Debug)]
 struct RunningDumps {
     /// The least recently used dump first.
-    dumps: VecDeque<(u64, SyncSender<DumpCall>)>,
-    work_token: WorkToken,
+    dumps: VecDeque<(u64, SyncSender<DumpWorkerRequest>)>,
+    work_token: DiskWorkGuard,
 }
 
 /// A client's use of a dump.
 #[derive(Debug)]
-pub(crate) enum DumpCall {
-    Page { number: u64, reply: oneshot::Sender<Result<Bytes, RowError>> },
+pub(crate) enum DumpWorkerRequest {
+    Page { number: u64, reply: oneshot::Sender<Result<Bytes, ReadRowError>> },
     KeepOpen,
 }
 
 impl OpenDumps {
     pub(crate) fn new(
-        work_token: WorkToken,
+        work_token: DiskWorkGuard,
         rows: CatalogReader<Arc<dyn Table>>,
-        holds: LogHolds,
+        holds: LogCompactionHolds,
         status: watch::Receiver<ExchangeStatus>,
     ) -> Self {
         Self { rows, holds, status, running: Mutex::new(Some(RunningDumps { dumps: VecDeque::new(), work_token })) }
@@ -76,7 +76,7 @@ impl OpenDumps {
     }
 
     /// Passes the call to the dump's thread, or drops the call.
-    pub(crate) fn call(&self, dump: u64, call: DumpCall) {
+    pub(crate) fn call(&self, dump: u64, call: DumpWorkerRequest) {
         if let Some(RunningDumps { dumps, .. }) = self.running.lock().as_mut()
             && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|index| dumps.remove(index))
         {
@@ -97,13 +97,13 @@ impl OpenDumps {
 
 /// The thread of one dump.
 struct DumpWorker {
-    calls: Receiver<DumpCall>,
+    calls: Receiver<DumpWorkerRequest>,
     hold: Option<Arc<LogIndex>>,
     since: Instant,
     rows: CatalogReader<Arc<dyn Table>>,
     status: watch::Receiver<ExchangeStatus>,
     // Fields are dropped in order, so the token is dropped last.
-    _work_token: WorkToken,
+    _work_token: DiskWorkGuard,
 }
 
 impl DumpWorker {
@@ -121,7 +121,7 @@ impl DumpWorker {
         let pages = error.map(Err).into_iter().chain(export.iter().flat_map(|export| export.dump()));
         let pages = pages.map(|page| page.map(|page| page.encode())).chain([Ok(Bytes::new())]);
         for (next, page) in (0..).zip(pages) {
-            let DumpCall::Page { number, reply } = self.next_call().await? else { return None };
+            let DumpWorkerRequest::Page { number, reply } = self.next_call().await? else { return None };
             let is_intact = page.is_ok();
             if number != next || reply.send(page).is_err() || !is_intact {
                 return None;
@@ -131,7 +131,7 @@ impl DumpWorker {
     }
 
     /// `None` once the dump is closed, or the client has been silent for too long.
-    async fn next_call(&mut self) -> Option<DumpCall> {
+    async fn next_call(&mut self) -> Option<DumpWorkerRequest> {
         let silent_since = Instant::now();
         while silent_since.elapsed() < SILENCE_MAX {
             if self.is_hold_too_costly() {

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
-use blockraft_driver::forced_recovery::{RecoveryBatch, RecoveryPlan, RecoveryRefusal, TERMS_AHEAD};
+use blockraft_driver::forced_recovery::{ForcedRecoveryBatch, ForcedRecoveryPlan, ForcedRecoveryRefusal, TERMS_AHEAD};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::lost_tail::LostTailError;
+use blockraft_node_core::member::lost_tail::LostLogTailError;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
 
-use super::{RecoverError, StoppedMember, SurveyError};
+use super::{DiskInspectionError, RecoverError, StoppedMember};
 use crate::node::Node;
 use crate::start::tests::Kept;
 use crate::testing::virtual_time;
@@ -34,7 +34,7 @@ impl Disks {
         self.kept.start(NodeConfig::new(identity, self.genesis.clone())).await
     }
 
-    async fn recover(&self, lost: &[u64]) -> Result<RecoveryPlan, RecoverError> {
+    async fn recover(&self, lost: &[u64]) -> Result<ForcedRecoveryPlan, RecoverError> {
         self.kept.blocks.reopen();
         let lost: BTreeSet<NodeId> = lost.iter().copied().map(NodeId).collect();
         self.stopped().recover(&mut self.kept.disk.open(), self.kept.blocks.as_ref(), &lost).await
@@ -51,10 +51,10 @@ fn block(seed: u8) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; 300])
 }
 
-fn appended(plan: RecoveryPlan) -> RecoveryBatch {
+fn appended(plan: ForcedRecoveryPlan) -> ForcedRecoveryBatch {
     match plan {
-        RecoveryPlan::Append(succession) => *succession,
-        RecoveryPlan::AlreadySo => panic!("it wasn't so"),
+        ForcedRecoveryPlan::Append(succession) => *succession,
+        ForcedRecoveryPlan::AlreadySo => panic!("it wasn't so"),
     }
 }
 
@@ -70,7 +70,7 @@ async fn a_single_node_whose_log_lost_its_end_continues_with_what_its_catalog_ho
     node.shutdown().await;
     disks.kept.disk.lose_tail();
     let refused = disks.start().await.expect_err("nobody could tell what was committed");
-    assert!(matches!(refused, StartError::LostTail(LostTailError::NoQuorum { .. })), "{refused:?}");
+    assert!(matches!(refused, StartError::LostTail(LostLogTailError::NoQuorum { .. })), "{refused:?}");
 
     let succession = appended(disks.recover(&[]).await.expect("it has lost its only log"));
     assert!(succession.removed.is_empty());
@@ -112,12 +112,12 @@ async fn one_of_two_continues_alone_in_a_term_of_its_own_and_takes_writes() {
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let succession = appended(disks.recover(&[2]).await.expect("half of two can't go on"));
     assert!(succession.hard_state.term >= Term(TERMS_AHEAD));
-    assert_eq!(disks.recover(&[2]).await.expect("again"), RecoveryPlan::AlreadySo);
+    assert_eq!(disks.recover(&[2]).await.expect("again"), ForcedRecoveryPlan::AlreadySo);
     let node = disks.start().await.expect("it goes on");
     node.put(block(1)).await.expect("put");
     assert!(node.memberships().borrow().membership.is_removed(NodeId(2)));
     node.shutdown().await;
-    assert_eq!(disks.recover(&[2]).await.expect("again, after it has served"), RecoveryPlan::AlreadySo);
+    assert_eq!(disks.recover(&[2]).await.expect("again, after it has served"), ForcedRecoveryPlan::AlreadySo);
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -126,7 +126,7 @@ async fn what_is_refused_leaves_the_log_as_it_was() {
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let before = disks.kept.disk.open().load(GROUP).expect("it is there");
     let refused = disks.recover(&[]).await;
-    assert!(matches!(refused, Err(RecoverError::Refused(RecoveryRefusal::QuorumLeft { .. }))), "{refused:?}");
+    assert!(matches!(refused, Err(RecoverError::Refused(ForcedRecoveryRefusal::QuorumLeft { .. }))), "{refused:?}");
     assert_eq!(disks.kept.disk.open().load(GROUP).expect("it is there"), before);
 }
 
@@ -142,7 +142,7 @@ async fn a_log_of_another_cluster_is_refused() {
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let log = disks.kept.disk.open().load(GROUP).expect("it is there").expect("it ran");
     let strange = StoppedMember { cluster: ClusterId::from_bytes([9; 16]), ..disks.stopped() };
-    assert!(matches!(strange.survey(&log), Err(SurveyError::ForeignLog)));
+    assert!(matches!(strange.survey(&log), Err(DiskInspectionError::ForeignLog)));
 }
 
 const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::consistent_view::RowError;
+use blockraft_catalog::consistent_view::ReadRowError;
 use blockraft_catalog::{BlockRecord, DagCommand, DagOutcome, Names};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -25,7 +25,7 @@ use crate::write::writer::CommandWriter;
 
 /// The unpinned blocks on a page of the listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GarbageSurvey {
+pub struct UnpinnedBlockSummary {
     /// All unpinned blocks.
     pub unpinned: GcPage,
     /// The number of blocks that are old enough for continuous GC.
@@ -218,7 +218,7 @@ impl GarbageCollector {
     }
 
     /// The last entry before all open imports, so that the age of later blocks is counted from the end of the imports.
-    fn settled(&self) -> Result<LogIndex, RowError> {
+    fn settled(&self) -> Result<LogIndex, ReadRowError> {
         let imports = self.reader.rows.imports()?;
         let oldest = imports.value.iter().map(|(import, _)| import.opened).min();
         Ok(oldest.map_or(imports.position.index, LogIndex::previous))

@@ -4,8 +4,10 @@ use core::time::Duration;
 use std::error::Error;
 use std::sync::Arc;
 
-use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, OpenImports, RequestCommand, RowError, Table};
-use blockraft_node_core::member::import_watch::ImportWatch;
+use blockraft_catalog::{
+    CatalogReader, Command, ImportHolder, OpenImports, ReadRowError, RequestCommand, Table, ValueAtLogPosition,
+};
+use blockraft_node_core::member::import_watch::ImportRenewalTracker;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::OpenImport;
 use blockraft_types::{ImportId, LogIndex, Role};
@@ -22,8 +24,8 @@ use crate::write::writer::CommandWriter;
 pub(crate) struct ImportLeases {
     begun: Instant,
     client_lease: Duration,
-    clients: Mutex<ImportWatch>,
-    nodes: Mutex<ImportWatch>,
+    clients: Mutex<ImportRenewalTracker>,
+    nodes: Mutex<ImportRenewalTracker>,
 }
 
 impl ImportLeases {
@@ -53,7 +55,7 @@ impl ImportLeases {
         [ImportHolder::Client, ImportHolder::Node].into_iter().flat_map(due).collect()
     }
 
-    fn watch(&self, holder: ImportHolder) -> &Mutex<ImportWatch> {
+    fn watch(&self, holder: ImportHolder) -> &Mutex<ImportRenewalTracker> {
         if holder == ImportHolder::Node { &self.nodes } else { &self.clients }
     }
 }
@@ -86,7 +88,7 @@ pub(crate) async fn watch_imports(
         };
         if driver.roles().borrow().leader.is_none() {
             // No node can renew its imports now, and an outage may well outlast their lease.
-            *leases.nodes.lock() = ImportWatch::default();
+            *leases.nodes.lock() = ImportRenewalTracker::default();
         }
         let due = leases.look(&open);
         if driver.roles().borrow().role != Role::Leader {
@@ -115,7 +117,7 @@ async fn refund_abandoned_uploads(
     writer: &CommandWriter,
     rows: &CatalogReader<Arc<dyn Table>>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let AsOf { position, value: owners } = rows.owners(None, 1)?;
+    let ValueAtLogPosition { position, value: owners } = rows.owners(None, 1)?;
     if owners.items.is_empty() {
         return Ok(());
     }
@@ -124,7 +126,10 @@ async fn refund_abandoned_uploads(
     loop {
         let rows = rows.clone();
         let read = move || {
-            Ok::<_, RowError>((rows.abandoned_uploads(after, through)?, rows.refundable(after, through)?.value.next))
+            Ok::<_, ReadRowError>((
+                rows.abandoned_uploads(after, through)?,
+                rows.refundable(after, through)?.value.next,
+            ))
         };
         let (discards, next) = runtime::spawn_blocking(read).await??;
         for (owner, discard) in discards {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, PinId, PinMode};
 use blockraft_input::shell::ShellCommand;
-use blockraft_node_core::keeper::KeeperError;
+use blockraft_node_core::keeper::PinKeeperError;
 use blockraft_node_core::member::consistency::Consistency;
 
 use crate::read::read_error::ReadError;
@@ -68,7 +68,7 @@ impl BlockReader {
         Some(format!("to end the pause now, remove pin {id}: {}", remove.operand(cid)))
     }
 
-    fn unfollowed(&self, error: &KeeperError) -> ReadError {
+    fn unfollowed(&self, error: &PinKeeperError) -> ReadError {
         if self.scans.is_closed() {
             ReadError::Stopping
         } else if error.is_busy() {

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::VecDeque;
 
 use blockraft_catalog::PinId;
-use blockraft_node_core::keeper::GcGuard;
+use blockraft_node_core::keeper::IncompletePinGcGuard;
 use blockraft_node_core::member::entry_ages::EntryAges;
 use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_types::LogIndex;
@@ -52,7 +52,7 @@ pub(crate) struct GcState {
     /// Read indexes, each with an instant before it was requested. Entries after the index are younger than that
     /// instant.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
-    pub(crate) guard: GcGuard,
+    pub(crate) guard: IncompletePinGcGuard,
     /// The pin that paused the last attempt to collect.
     pub(crate) paused_by: Mutex<Option<PinId>>,
     /// When to search again for references without a pin. The last result is used until then.

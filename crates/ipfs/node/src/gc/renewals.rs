@@ -10,14 +10,14 @@ use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 use tracing::debug;
 
-use crate::read::reader::RenewalRequest;
+use crate::read::reader::BlockRenewalRequest;
 use crate::write::writer::CommandWriter;
 
 /// Serves requests for renewals: all waiting requests share a command.
-pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writer: CommandWriter) {
+pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<BlockRenewalRequest>, writer: CommandWriter) {
     let mut round = Vec::new();
     while queue.recv_many(&mut round, ROUND_REQUESTERS_MAX).await != 0 {
-        round.retain(|renewal: &RenewalRequest| !renewal.requester.is_closed());
+        round.retain(|renewal: &BlockRenewalRequest| !renewal.requester.is_closed());
         let names: BTreeSet<Multihash> = round.iter().flat_map(|renewal| renewal.names.iter().copied()).collect();
         let names: Vec<Multihash> = names.into_iter().collect();
         let renewed = match renew(&names, &writer).await {
@@ -27,7 +27,7 @@ pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writ
                 None
             }
         };
-        for RenewalRequest { requester, .. } in round.drain(..) {
+        for BlockRenewalRequest { requester, .. } in round.drain(..) {
             // The client may have stopped waiting.
             let _ = requester.send(renewed);
         }

@@ -20,7 +20,7 @@ pub struct GcPage {
 /// Why a page wasn't collected, or only in part.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum CollectError {
+pub enum GcPageError {
     /// An import is open that may need any block. Try again later.
     #[error("an open import may need any block: garbage collection is paused until the import has ended")]
     Held,

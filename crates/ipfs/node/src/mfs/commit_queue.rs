@@ -7,7 +7,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
@@ -121,7 +121,7 @@ impl CommitQueue {
 }
 
 fn name() -> Label {
-    Label::new(Reserved::MfsQueue.prefix()).expect("the name fits into a label")
+    Label::new(ReservedReferenceKind::MfsQueue.prefix()).expect("the name fits into a label")
 }
 
 /// After one lost race, a change waits in the queue. Further losses are rare.

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{DagOutcome, MfsCommit, PinId, ReferenceTarget, RequestCommand};
 use blockraft_files::mfs::{MfsDraft, MfsError};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node_core::member::mfs_commit_machine::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
 use blockraft_node_core::member::pacing::rounds::{LINGER_MAX, WRITES_MIN};
 use blockraft_node_core::member::write_error::WriteError;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::mfs::commit_queue::{ATTEMPTS_MAX, CommitPermit};
 use crate::mfs::inbox::{CommitFailure, JobOutcome, MfsEdit, MfsJob};
-use crate::mfs::stage::{StagedDag, StagingAccess};
+use crate::mfs::stage::{InMemoryBlockStaging, StagedDag};
 use crate::node::Node;
 use crate::node::blocks::{driven, foreign_outcome};
 use crate::runtime;
@@ -31,7 +31,7 @@ pub(crate) fn submit<'a>(
         let links = if let MfsEdit::Change(change) = &edit
             && let Some(content) = change.content()
         {
-            StagingAccess::new(node).unheld_links(&content.cid).await
+            InMemoryBlockStaging::new(node).unheld_links(&content.cid).await
         } else {
             Some(Vec::new())
         };
@@ -135,7 +135,7 @@ impl CommitGroup<'_> {
 
     /// Applies the jobs, and takes more from the inbox until the commit is full. `None` if all are refused.
     async fn build(&mut self, before: Option<Cid>) -> Result<Option<(MfsCommit, Vec<Block>)>, CommitFailure> {
-        let stage = StagingAccess::new(&self.node);
+        let stage = InMemoryBlockStaging::new(&self.node);
         let mut draft = MfsDraft::new(&stage, before.clone());
         let mut earlier = core::mem::take(&mut self.jobs).into_iter();
         for _ in 0..JOBS_MAX {
@@ -205,7 +205,7 @@ impl CommitGroup<'_> {
         let note = |error: &WriteError| register.note(error);
         let put = put.inspect_err(note).map_err(|error| match error {
             WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
-                CommitFailure::Put(AccessError::new("putting blocks", error))
+                CommitFailure::Put(BlockAccessError::new("putting blocks", error))
             }
             // For example, a block over the size limit, which only one of the changes has caused.
             _ => CommitFailure::Deferred,

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use blockraft_catalog::{DagNodeId, PinId};
-use blockraft_files::AccessError;
+use blockraft_files::BlockAccessError;
 use blockraft_files::mfs::{Change, MfsError, MfsPath, WriteOptions};
 use blockraft_node_core::member::write_error::WriteError;
 use bytes::Bytes;
@@ -49,7 +49,7 @@ pub(crate) enum CommitFailure {
     /// No effect: the change needs an import.
     Deferred,
     Read(ReadError),
-    Put(AccessError),
+    Put(BlockAccessError),
     Write(WriteError),
 }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{DagNodeId, MFS_PIN, MfsCommit, PinId, ReferenceTarget};
-use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, StoredDraft, WriteOptions, checked_root};
+use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, StoredMfsDraft, WriteOptions, checked_root};
 use blockraft_files::{BlockAccess, EntryKind, PinningImport};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::mfs_commit_machine::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
@@ -26,7 +26,7 @@ use crate::read::read_error::ReadError;
 /// Changes the MFS (Mutable File System) through one node. Each change is linearizable, and takes effect once.
 ///
 /// While a value from [`Node::open_mfs`] lives, garbage collection spares the blocks of every root that the value has
-/// seen, and blocks that are put. [`Node::folders`] omits that protection, and the log entries that it costs.
+/// seen, and blocks that are put. [`Node::mfs`] omits that protection, and the log entries that it costs.
 ///
 /// # Examples
 /// ```
@@ -137,7 +137,7 @@ impl Mfs {
         }
         let replace = async {
             let root = checked_root(blocks, root).await?;
-            self.move_root(blocks, RootSource::Root(&root), Some(&root)).await?;
+            self.move_root(blocks, MfsRootSource::Root(&root), Some(&root)).await?;
             Ok(root)
         };
         self.in_import(Box::pin(replace)).await
@@ -210,14 +210,14 @@ impl Mfs {
             self.draft(blocks).await?.apply(change).await?;
         }
         let large = change.content().filter(|it| it.kind == EntryKind::Directory || it.total_size > EARLY_PIN_BYTES);
-        self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
+        self.move_root(blocks, MfsRootSource::Change(change), large.map(|content| &content.cid)).await
     }
 
     /// Pinning `large` content for the first time is slow, so it happens before the commit permit is taken.
     async fn move_root(
         &self,
         blocks: &dyn BlockAccess,
-        goal: RootSource<'_>,
+        goal: MfsRootSource<'_>,
         large: Option<&Cid>,
     ) -> Result<(), NodeMfsError> {
         let mut spent = Vec::new();
@@ -236,7 +236,7 @@ impl Mfs {
     async fn change_with_permit(
         &self,
         blocks: &dyn BlockAccess,
-        goal: RootSource<'_>,
+        goal: MfsRootSource<'_>,
         spent: &mut Vec<PinId>,
     ) -> Result<(), NodeMfsError> {
         let mut permit = CommitPermit::take(&self.node).await?;
@@ -244,8 +244,8 @@ impl Mfs {
             let before = self.node.mfs_root().await?;
             let old = self.node.mfs_pin(before.as_ref())?;
             let root = match goal {
-                RootSource::Change(change) => self.store(blocks, before.clone(), change).await?,
-                RootSource::Root(root) => root.clone(),
+                MfsRootSource::Change(change) => self.store(blocks, before.clone(), change).await?,
+                MfsRootSource::Root(root) => root.clone(),
             };
             let commit = MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), Vec::new());
             let (mut machine, mut step) = MfsCommitMachine::begin(commit, RootPinMode::PinFirst);
@@ -278,7 +278,7 @@ impl Mfs {
     async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, NodeMfsError> {
         let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
-        let StoredDraft { root, blocks, .. } = draft.store().await?;
+        let StoredMfsDraft { root, blocks, .. } = draft.store().await?;
         // The pin would find the missing links too, but only after a wasted step.
         try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|dag_node| self.node.record_links(dag_node))).await?;
         Ok(root)
@@ -294,7 +294,7 @@ impl Mfs {
 
 /// Where the next root comes from.
 #[derive(Clone, Copy)]
-enum RootSource<'a> {
+enum MfsRootSource<'a> {
     Change(&'a Change),
     Root(&'a Cid),
 }

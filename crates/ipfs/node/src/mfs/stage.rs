@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_catalog::DagNodeId;
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use parking_lot::Mutex;
 use thiserror::Error;
 
@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::pins::linking::links_of;
 
 /// A `BlockAccess` that keeps new blocks in memory instead of storing them.
-pub(crate) struct StagingAccess<'a> {
+pub(crate) struct InMemoryBlockStaging<'a> {
     node: &'a Node,
     new: Mutex<BTreeMap<Multihash, Block>>,
     /// The blocks and bytes that were read or put on the present budget.
@@ -31,9 +31,9 @@ pub(crate) struct StagedDag {
 
 #[derive(Debug, Error)]
 #[error("the MFS change is too large for one command")]
-struct OverBudget;
+struct StagingBudgetExceeded;
 
-impl<'a> StagingAccess<'a> {
+impl<'a> InMemoryBlockStaging<'a> {
     pub(crate) fn new(node: &'a Node) -> Self {
         Self { node, new: Mutex::default(), spent: Mutex::default() }
     }
@@ -89,29 +89,29 @@ impl<'a> StagingAccess<'a> {
         Some(found)
     }
 
-    async fn get(&self, name: Multihash) -> Result<Option<Block>, AccessError> {
+    async fn get(&self, name: Multihash) -> Result<Option<Block>, BlockAccessError> {
         let reader = &self.node.shared.reader;
         let new = self.new.lock().get(&name).cloned();
-        let failed = |source| AccessError::new("getting blocks", source);
+        let failed = |source| BlockAccessError::new("getting blocks", source);
         let block = if new.is_some() { new } else { reader.copy(name, reader.deadline()).await.map_err(failed)? };
         self.spend(block.as_ref().map_or(0, |block| block.bytes().len()))?;
         Ok(block)
     }
 
     /// Counts one block.
-    fn spend(&self, length: usize) -> Result<(), AccessError> {
+    fn spend(&self, length: usize) -> Result<(), BlockAccessError> {
         let (blocks, bytes) = &mut *self.spent.lock();
         (*blocks, *bytes) = (*blocks + 1, *bytes + length);
         if *blocks > BLOCKS_MAX || *bytes > BYTES_MAX {
-            return Err(AccessError::new("staging blocks", OverBudget));
+            return Err(BlockAccessError::new("staging blocks", StagingBudgetExceeded));
         }
         Ok(())
     }
 }
 
 #[async_trait]
-impl BlockAccess for StagingAccess<'_> {
-    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
+impl BlockAccess for InMemoryBlockStaging<'_> {
+    async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         let put = |block: Block| {
             self.spend(block.bytes().len())?;
             self.new.lock().insert(*block.multihash(), block);
@@ -120,7 +120,7 @@ impl BlockAccess for StagingAccess<'_> {
         blocks.into_iter().map(put).collect()
     }
 
-    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
+    async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, BlockAccessError> {
         let mut blocks = Vec::new();
         for name in names {
             blocks.push(self.get(*name).await?);
@@ -128,7 +128,7 @@ impl BlockAccess for StagingAccess<'_> {
         Ok(blocks)
     }
 
-    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, AccessError> {
+    async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError> {
         Ok(self.get_blocks(names).await?.iter().map(Option::is_some).collect())
     }
 }

@@ -1,14 +1,14 @@
 //! Responds to the requests of a backup.
 
 use blockraft_blocks::Multihash;
-use blockraft_node_core::tiering::ColdError;
+use blockraft_node_core::tiering::TieringError;
 use blockraft_protocol::client::{DumpOperation, DumpResult};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
 
 use crate::audit::records::AuditRecords;
-use crate::dump::open::DumpCall;
+use crate::dump::open::DumpWorkerRequest;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 
@@ -36,12 +36,12 @@ impl Node {
                     dumps.open(dump)?;
                 }
                 let (reply, page) = oneshot::channel();
-                dumps.call(dump, DumpCall::Page { number, reply });
+                dumps.call(dump, DumpWorkerRequest::Page { number, reply });
                 let Ok(page) = page.await else { return Ok(DumpResult::Closed) };
                 page.map(DumpResult::Page).map_err(|error| ReadError::Storage { what: error.to_string() })
             }
             DumpOperation::Blocks { dump, blocks } => {
-                dumps.call(dump, DumpCall::KeepOpen);
+                dumps.call(dump, DumpWorkerRequest::KeepOpen);
                 let copy = |(name, length): (Multihash, u32)| async move {
                     Ok(self.stored_copy(name).await?.filter(|bytes| bytes.len() == length as usize))
                 };
@@ -88,7 +88,7 @@ impl Node {
         let Some(tier) = reader.rows.tier().ok().and_then(|tier| tier.value) else { return false };
         let Ok(prefix) = reader.bucket.prefix(&tier).await else { return false };
         let read = Box::pin(blockraft_node_core::tiering::read(reader, &reader.rows, &reader.bucket.gauge, name)).await;
-        matches!(read, Err(ColdError::Damaged { .. })) && prefix.check_marker().await.is_ok()
+        matches!(read, Err(TieringError::Damaged { .. })) && prefix.check_marker().await.is_ok()
     }
 }
 

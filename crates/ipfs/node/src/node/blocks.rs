@@ -8,7 +8,7 @@ use blockraft_catalog::{AnyCommand, Command, DagOutcome, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_node_core::member::write_machine::CompletedWrite;
-use blockraft_protocol::client::PutTimes;
+use blockraft_protocol::client::PutStageLatencies;
 use blockraft_types::{Position, RequestId, SessionId};
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
@@ -19,7 +19,7 @@ use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::read_response::{BlockCount, ListPage, ReadResponse, Written};
 use crate::runtime;
-use crate::write::session_register::{OwnSession, SessionRegister};
+use crate::write::session_register::{OwnSession, PendingSessionWrites};
 use crate::write::verifier::HashVerifier;
 use crate::write::writer::put_group::CONCURRENCY_MAX;
 
@@ -263,7 +263,7 @@ impl Node {
     /// disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has applied it.
     /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
     #[must_use]
-    pub fn put_times(&self) -> PutTimes {
+    pub fn put_times(&self) -> PutStageLatencies {
         self.shared.put_timer.times()
     }
 
@@ -405,13 +405,13 @@ impl Node {
     }
 
     /// The current session, or a new one.
-    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<SessionRegister>, WriteError> {
+    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<PendingSessionWrites>, WriteError> {
         let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
         if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
             return Ok(Arc::clone(register));
         }
         match Box::pin(self.open_session()).await {
-            Ok(session) => Ok(Arc::clone(own.insert(Arc::new(SessionRegister::new(session))))),
+            Ok(session) => Ok(Arc::clone(own.insert(Arc::new(PendingSessionWrites::new(session))))),
             // The caller's write hasn't begun.
             Err(WriteError::Unknown { .. }) => Err(self.unwritten()),
             Err(error) => Err(error),

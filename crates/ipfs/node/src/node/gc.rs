@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AsOf, CatalogReader, ClusterVersion, Command, DagCommand, DagOutcome, EndImportOutcome, ImportHolder,
-    KeepImportOutcome, Names, Owner, RequestCommand, RowPage, UnchargedBytes,
+    BlockRowPage, BytesOutsideQuota, CatalogReader, ClusterVersion, Command, DagCommand, DagOutcome, EndImportOutcome,
+    ImportHolder, KeepImportOutcome, Names, Owner, RequestCommand, ValueAtLogPosition,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::OpenImport;
-use blockraft_protocol::client::dag::GcSweep;
+use blockraft_protocol::client::dag::GcPageResult;
 use blockraft_types::{ImportId, LogIndex, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::gc::continuous::GarbageSurvey;
+use crate::gc::continuous::UnpinnedBlockSummary;
 use crate::gc::import::{Import, ImportError};
 use crate::gc::policy::GcPolicy;
-use crate::gc::sweep::{CollectError, GcPage};
+use crate::gc::sweep::{GcPage, GcPageError};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::read::read_error::ReadError;
@@ -48,30 +48,30 @@ impl Node {
     /// blocks of a small incomplete pin are kept, and so is the current content of every reference.
     ///
     /// # Errors
-    /// See [`CollectError`].
-    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<GcPage, CollectError> {
+    /// See [`GcPageError`].
+    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<GcPage, GcPageError> {
         self.collect_page(after, self.page_to_collect(after, limit).await?).await
     }
 
     /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and names the removed ones.
     ///
     /// # Errors
-    /// See [`CollectError`].
+    /// See [`GcPageError`].
     pub async fn sweep(
         &self,
         after: Option<Multihash>,
         limit: usize,
-    ) -> Result<ReadResponse<(GcSweep, Vec<Multihash>)>, CollectError> {
+    ) -> Result<ReadResponse<(GcPageResult, Vec<Multihash>)>, GcPageError> {
         self.sweep_page(after, self.page_to_collect(after, limit).await?).await
     }
 
     async fn sweep_page(
         &self,
         after: Option<Multihash>,
-        page: AsOf<RowPage>,
-    ) -> Result<ReadResponse<(GcSweep, Vec<Multihash>)>, CollectError> {
+        page: ValueAtLogPosition<BlockRowPage>,
+    ) -> Result<ReadResponse<(GcPageResult, Vec<Multihash>)>, GcPageError> {
         let unpinned = page.value.rows.clone();
-        let mut sweep = GcSweep::default();
+        let mut sweep = GcPageResult::default();
         let mut removed = Vec::new();
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
@@ -97,7 +97,11 @@ impl Node {
     }
 
     /// An unpin that a failover interrupts returns while its pin still holds blocks. The first page finishes such pins.
-    async fn page_to_collect(&self, after: Option<Multihash>, limit: usize) -> Result<AsOf<RowPage>, ReadError> {
+    async fn page_to_collect(
+        &self,
+        after: Option<Multihash>,
+        limit: usize,
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadError> {
         if after.is_none() {
             let pins = self.shared.reader.releasing_pins().await?;
             self.give_back(pins.value, pins.position).await;
@@ -108,8 +112,8 @@ impl Node {
     fn collect_page(
         &self,
         after: Option<Multihash>,
-        AsOf { position, value: page }: AsOf<RowPage>,
-    ) -> BoxFuture<'_, Result<GcPage, CollectError>> {
+        ValueAtLogPosition { position, value: page }: ValueAtLogPosition<BlockRowPage>,
+    ) -> BoxFuture<'_, Result<GcPage, GcPageError>> {
         Box::pin(async move {
             let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
             if names.is_empty() && after.is_some() {
@@ -119,7 +123,7 @@ impl Node {
                 self.hold_all_references().await?;
             }
             let unneeded =
-                self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(CollectError::Pinning)?;
+                self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(GcPageError::Pinning)?;
             // A page always fits in one command. The first page sends a command even if it is empty, so that imports
             // that are opened later protect only the blocks that they find.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
@@ -129,7 +133,7 @@ impl Node {
                 DagOutcome::Collected { blocks, bytes } => Ok(GcPage { blocks: blocks.into(), bytes, next: page.next }),
                 DagOutcome::CollectionHeld => {
                     let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
-                    Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
+                    Err(if is_suspect { GcPageError::Suspect } else { GcPageError::Held })
                 }
                 _ => Err(foreign_outcome().into()),
             }
@@ -159,10 +163,10 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<GarbageSurvey, ReadError> {
+    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<UnpinnedBlockSummary, ReadError> {
         let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
         let before = self.shared.gc.old_before();
-        let mut survey = GarbageSurvey::default();
+        let mut survey = UnpinnedBlockSummary::default();
         survey.unpinned.next = page.next;
         for (_, row) in page.rows {
             survey.unpinned.blocks += 1;
@@ -177,7 +181,7 @@ impl Node {
 }
 
 impl Node {
-    /// Names the pin behind this node's last [`CollectError::Pinning`], and the command that ends the pause. `None` if
+    /// Names the pin behind this node's last [`GcPageError::Pinning`], and the command that ends the pause. `None` if
     /// that pin is gone, or a GC has succeeded since.
     pub async fn gc_pause(&self) -> Option<String> {
         self.shared.reader.pause_advice().await
@@ -279,15 +283,15 @@ impl Node {
 // garbage only at a much higher limit. The thresholds are not part of the replicated rules.
 impl Node {
     /// No garbage is over the limit while all owners together have at most `shared_bytes`.
-    pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<WasteLevel, ReadError> {
+    pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<UnchargedBytesLevel, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
         // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
         let needs_ages = waste.garbage_bytes > quota && self.shared.reader.rows.collects_since().is_none();
         Ok(match level(quota, waste) {
-            WasteLevel::Tolerated if needs_ages => WasteLevel::High,
-            WasteLevel::GarbageOverLimit => {
+            UnchargedBytesLevel::Tolerated if needs_ages => UnchargedBytesLevel::High,
+            UnchargedBytesLevel::GarbageOverLimit => {
                 let total = self.shared.reader.read_aside(CatalogReader::total_garbage_bytes).await?;
-                if shared_bytes < total { WasteLevel::GarbageOverLimit } else { WasteLevel::High }
+                if shared_bytes < total { UnchargedBytesLevel::GarbageOverLimit } else { UnchargedBytesLevel::High }
             }
             level => level,
         })
@@ -295,7 +299,7 @@ impl Node {
 
     /// Deletes an owner's garbage, except for the newest blocks that fit in its quota. The owner may be about to pin
     /// those, as after a failed pin or between removing a pin and adding its successor.
-    pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), CollectError> {
+    pub(crate) async fn collect_garbage_of(&self, owner: &Owner) -> Result<(), GcPageError> {
         let reader = &self.shared.reader;
         let mut after = None;
         self.collect_nothing().await?;
@@ -304,14 +308,15 @@ impl Node {
         let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
         loop {
             let name = owner.clone();
-            let AsOf { position, value: RowPage { mut rows, next } } =
+            let ValueAtLogPosition { position, value: BlockRowPage { mut rows, next } } =
                 reader.read_aside(move |rows| rows.garbage(&name, after)).await?;
             // The catalog would spare the blocks of imports too. Leaving them out saves log entries.
             let imports = reader.read_aside(CatalogReader::imports).await?.value;
             let through = imports.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
             rows.retain(|(_, row)| row.created.index <= through);
             if !rows.is_empty() {
-                self.delete_garbage(owner, after, AsOf { position, value: RowPage { rows, next } }).await?;
+                self.delete_garbage(owner, after, ValueAtLogPosition { position, value: BlockRowPage { rows, next } })
+                    .await?;
                 // The next check has to see the deletion.
                 reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
             }
@@ -329,19 +334,19 @@ impl Node {
         &self,
         owner: &Owner,
         after: Option<Multihash>,
-    ) -> Result<(GcSweep, Vec<Multihash>), CollectError> {
+    ) -> Result<(GcPageResult, Vec<Multihash>), GcPageError> {
         if after.is_none() {
             // Usage that an earlier release recorded is converted when the cluster version is raised.
             self.require_version(ClusterVersion::NEWEST).await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
-                return Ok((GcSweep::default(), Vec::new()));
+                return Ok((GcPageResult::default(), Vec::new()));
             }
             self.collect_nothing().await?;
         }
         let owner = owner.clone();
         let read = self.shared.reader.look_up(Consistency::Linearizable, move |rows| {
-            rows.sole_uploads(&owner, after).map(|page| AsOf { position: page.position, value: page })
+            rows.sole_uploads(&owner, after).map(|page| ValueAtLogPosition { position: page.position, value: page })
         });
         let page = read.await?.value;
         Ok(Box::pin(self.sweep_page(after, page)).await?.value)
@@ -349,17 +354,19 @@ impl Node {
 
     /// Sends an empty GC command. After it, a put protects its block from later GC commands. The call also fails early
     /// if GC is stopped.
-    async fn collect_nothing(&self) -> Result<(), CollectError> {
+    async fn collect_nothing(&self) -> Result<(), GcPageError> {
         let position = self.shared.reader.read_aside(CatalogReader::cluster_version).await?.position;
-        self.collect_page(None, AsOf { position, value: RowPage { rows: Vec::new(), next: None } }).await.map(drop)
+        self.collect_page(None, ValueAtLogPosition { position, value: BlockRowPage { rows: Vec::new(), next: None } })
+            .await
+            .map(drop)
     }
 
     async fn delete_garbage(
         &self,
         owner: &Owner,
         after: Option<Multihash>,
-        page: AsOf<RowPage>,
-    ) -> Result<(), CollectError> {
+        page: ValueAtLogPosition<BlockRowPage>,
+    ) -> Result<(), GcPageError> {
         let record = RequestRecord::begin(RequestLog::Audit, None, || "owner/gc".to_owned());
         record.by(|| "cluster".to_owned());
         record.affects([owner]);
@@ -370,8 +377,8 @@ impl Node {
                 record.end(|| "done".to_owned());
             }
             // The outcome is logged as unknown.
-            Err(CollectError::Write(_)) => {}
-            Err(CollectError::Held | CollectError::Pinning | CollectError::Suspect | CollectError::Read(_)) => {
+            Err(GcPageError::Write(_)) => {}
+            Err(GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect | GcPageError::Read(_)) => {
                 record.discard();
             }
         }
@@ -381,7 +388,7 @@ impl Node {
     /// The age, as a log index, of the newest garbage that has to be deleted.
     async fn excess_through(&self, owner: &Owner) -> Result<Option<LogIndex>, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
-        if level(quota, waste) == WasteLevel::Tolerated {
+        if level(quota, waste) == UnchargedBytesLevel::Tolerated {
             return Ok(None);
         }
         let budget = quota.min(quota.saturating_mul(WASTE_QUOTAS_MAX).saturating_sub(waste.requested_bytes));
@@ -410,7 +417,7 @@ impl Node {
 
     /// An owner without a quota gets the largest possible one. So does an owner with a quota of 0 or below its usage: it
     /// can add nothing, and must not lose its garbage by trying.
-    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, UnchargedBytes), ReadError> {
+    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, BytesOutsideQuota), ReadError> {
         let owner = owner.clone();
         let read =
             self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.uncharged(&owner)?.value)));
@@ -440,9 +447,9 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     }
 }
 
-/// How an owner's [waste](blockraft_catalog::UnchargedBytes) compares with its quota.
+/// How an owner's [waste](blockraft_catalog::BytesOutsideQuota) compares with its quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WasteLevel {
+pub(crate) enum UnchargedBytesLevel {
     Tolerated,
     /// The older garbage should be deleted.
     High,
@@ -452,18 +459,18 @@ pub(crate) enum WasteLevel {
     RequestsOverLimit,
 }
 
-const fn level(quota: u64, waste: UnchargedBytes) -> WasteLevel {
+const fn level(quota: u64, waste: BytesOutsideQuota) -> UnchargedBytesLevel {
     let waste_max = quota.saturating_mul(WASTE_QUOTAS_MAX);
     if waste.requested_bytes > waste_max {
-        WasteLevel::RequestsOverLimit
+        UnchargedBytesLevel::RequestsOverLimit
     } else if quota.saturating_mul(DELAYED_QUOTAS_MAX) < waste.garbage_bytes {
-        WasteLevel::GarbageOverLimit
+        UnchargedBytesLevel::GarbageOverLimit
     } else if quota.saturating_mul(GARBAGE_QUOTAS_MAX) < waste.garbage_bytes
         || waste.garbage_bytes.saturating_add(waste.requested_bytes) > waste_max
     {
-        WasteLevel::High
+        UnchargedBytesLevel::High
     } else {
-        WasteLevel::Tolerated
+        UnchargedBytesLevel::Tolerated
     }
 }
 

@@ -11,10 +11,10 @@ use blockraft_node_core::payloads::reserve;
 use blockraft_node_core::payloads::status::{SnapshotImportStatus, StoreStatus};
 use blockraft_protocol::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth, NodeStatus, PeerReport,
-    QuorumReserve, STATUS_ROWS_MAX, StoreHealth,
+    QuorumSafetyMargin, STATUS_ROWS_MAX, StoreHealth,
 };
 use blockraft_protocol::health::{
-    ClockOffset, ClusterObservations, HealthVerdict, NoReport, NodeObservation, ReadinessInputs,
+    ClockOffset, ClusterObservations, HealthVerdict, MissingReportReason, NodeObservation, ReadinessInputs,
 };
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::{Membership, NodeId};
@@ -113,7 +113,7 @@ impl Node {
 
     /// As [`Status::reserve`](crate::Status::reserve), but a [full](Self::full_members) voter counts as far behind.
     #[must_use]
-    pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumReserve> {
+    pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumSafetyMargin> {
         let status = self.status();
         let full = self.full_members();
         let with_space: Vec<_> = status.lags().iter().filter(|lag| !full.contains(&lag.node)).copied().collect();
@@ -335,10 +335,10 @@ impl Node {
         received
     }
 
-    fn why_silent(&self, node: NodeId) -> NoReport {
+    fn why_silent(&self, node: NodeId) -> MissingReportReason {
         match self.shared.transport.connect_error(node) {
-            Some(ConnectFailure::NotAdmitted) => NoReport::NotAdmitted,
-            cause => NoReport::Unreachable(cause.map(|cause| cause.to_string())),
+            Some(ConnectFailure::NotAdmitted) => MissingReportReason::NotAdmitted,
+            cause => MissingReportReason::Unreachable(cause.map(|cause| cause.to_string())),
         }
     }
 }
@@ -361,12 +361,12 @@ pub(crate) fn since_1970() -> Duration {
     runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-fn reserve_of(reserve: blockraft_node_core::payloads::QuorumReserve) -> QuorumReserve {
+fn reserve_of(reserve: blockraft_node_core::payloads::QuorumSafetyMargin) -> QuorumSafetyMargin {
     match reserve {
-        blockraft_node_core::payloads::QuorumReserve::Impossible => QuorumReserve::Impossible,
-        blockraft_node_core::payloads::QuorumReserve::Enough => QuorumReserve::Enough,
-        blockraft_node_core::payloads::QuorumReserve::Short { far } => {
-            QuorumReserve::Short { far: far.into_iter().collect() }
+        blockraft_node_core::payloads::QuorumSafetyMargin::Impossible => QuorumSafetyMargin::Impossible,
+        blockraft_node_core::payloads::QuorumSafetyMargin::Enough => QuorumSafetyMargin::Enough,
+        blockraft_node_core::payloads::QuorumSafetyMargin::Short { far } => {
+            QuorumSafetyMargin::Short { far: far.into_iter().collect() }
         }
     }
 }

@@ -8,12 +8,12 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::audit::DagCheck;
 use blockraft_catalog::{
-    BlockRecord, CatalogReader, DagCommand, DagNodeId, DagOutcome, MissingDagNode, MissingPart, PinId, PinMode,
+    BlockRecord, CatalogReader, DagCommand, DagNodeId, DagOutcome, MissingDagNode, MissingDagNodePart, PinId, PinMode,
     PinRoot, ReferenceChange,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_protocol::client::{AuditScope, CatalogAudit, ScrubCursor, StoreHealth};
+use blockraft_protocol::client::{CatalogAudit, CatalogAuditScope, ScrubCursor, StoreHealth};
 use blockraft_types::{LogIndex, NodeId, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
@@ -25,8 +25,8 @@ use crate::read::read_error::ReadError;
 use crate::read_response::{ListPage, ReadResponse};
 use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::control::ScrubRun;
-use crate::scrub::file_check::FileCheck;
-use crate::scrub::state::{CopyVerdict, ScrubPolicy, ScrubStatus, now};
+use crate::scrub::file_check::DeletedFileCheck;
+use crate::scrub::state::{BlockCopyHealth, ScrubPolicy, ScrubStatus, now};
 
 // The presence check: a block that the catalog lists is present unless it is known to be lost.
 //
@@ -197,8 +197,9 @@ impl Node {
             let lost = self.lost_among(held.iter().map(|dag_node| dag_node.multihash).collect(), PIN_WAIT).await?;
             held.retain(|dag_node| lost.contains(&dag_node.multihash));
             held.truncate(MISSING_MAX);
-            let missing =
-                Vec::from_iter(held.into_iter().map(|dag_node| MissingDagNode { dag_node, lack: MissingPart::Block }));
+            let missing = Vec::from_iter(
+                held.into_iter().map(|dag_node| MissingDagNode { dag_node, lack: MissingDagNodePart::Block }),
+            );
             if missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
         })
     }
@@ -226,7 +227,9 @@ impl Node {
             // The loop repeats only after a block was repaired and has left the scrub's list.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
-                    PinMode::Direct => vec![MissingDagNode { dag_node: root.dag_node(), lack: MissingPart::Block }],
+                    PinMode::Direct => {
+                        vec![MissingDagNode { dag_node: root.dag_node(), lack: MissingDagNodePart::Block }]
+                    }
                     PinMode::Recursive => self.missing_below(root.dag_node()).await?,
                 };
                 // An identity placeholder can't be lost: its bytes are in the CID.
@@ -289,7 +292,7 @@ impl Node {
             let reader = &self.shared.reader;
             let copies = &self.shared.copies;
             let mut verdict = copies.check_copy(name).await?;
-            if verdict == CopyVerdict::Bad
+            if verdict == BlockCopyHealth::Bad
                 && !wait.is_zero()
                 && copies.has_peers()
                 && let Some(row) = reader.look(name)?.value
@@ -297,10 +300,10 @@ impl Node {
             {
                 verdict = copies.check_copy(name).await?;
             }
-            if verdict != CopyVerdict::Bad {
+            if verdict != BlockCopyHealth::Bad {
                 reader.scrub.send_modify(|state| state.settle(name, verdict));
             }
-            Ok(verdict == CopyVerdict::Bad)
+            Ok(verdict == BlockCopyHealth::Bad)
         })
     }
 
@@ -316,7 +319,7 @@ impl Node {
     }
 
     /// Lets scrubs on request and the node's [health](Self::health) cover the files of the stores.
-    pub fn set_file_check(&self, files: Arc<dyn FileCheck>) {
+    pub fn set_file_check(&self, files: Arc<dyn DeletedFileCheck>) {
         self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
     }
 
@@ -374,7 +377,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
-    pub async fn begin_catalog_audit(&self, scope: AuditScope) -> Result<(), WriteError> {
+    pub async fn begin_catalog_audit(&self, scope: CatalogAuditScope) -> Result<(), WriteError> {
         let read = || self.shared.reader.look_up(Consistency::Linearizable, AuditRecords::read);
         for _ in 0..AUDIT_ATTEMPTS_MAX {
             let records = read().await.map_err(|error| self.unread(&error))?.value;

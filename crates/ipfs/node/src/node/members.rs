@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_catalog::tiering::TierPhase;
-use blockraft_core::IneligibleReason;
+use blockraft_core::SuccessorIneligibility;
 use blockraft_driver::ActiveMembership;
-use blockraft_peers::{MembersError as RequestError, MembersObstacle, MembersOutcome, RemovalFence, TransferPlan};
-use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
-use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
+use blockraft_peers::{
+    LeaderTransferPolicy, MemberChangeBlocker, MemberChangeError as RequestError, MemberChangeOutcome, RemovalFence,
+};
+use blockraft_protocol::client::{LeaderTransfer, LeaderTransferRefusal};
+use blockraft_protocol::health::{MemberRemovalDecision, can_remove, furthest_applied};
 use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -51,7 +53,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`MembersError`].
-    pub async fn add_member(&self, member: NewMember) -> Result<MembersOutcome, MembersError> {
+    pub async fn add_member(&self, member: NewMember) -> Result<MemberChangeOutcome, MembersError> {
         let NewMember { node, incarnation, address } = member;
         let address = Some(address.as_str().to_owned());
         self.change_members(MembershipChange::AddLearner { node, incarnation, address }).await
@@ -63,7 +65,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`MembersError`].
-    pub async fn promote_member(&self, node: NodeId) -> Result<MembersOutcome, MembersError> {
+    pub async fn promote_member(&self, node: NodeId) -> Result<MemberChangeOutcome, MembersError> {
         self.reconfigure([node].into(), BTreeSet::new()).await
     }
 
@@ -74,7 +76,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`MembersError`].
-    pub async fn remove_member(&self, node: NodeId) -> Result<MembersOutcome, MembersError> {
+    pub async fn remove_member(&self, node: NodeId) -> Result<MemberChangeOutcome, MembersError> {
         self.reconfigure(BTreeSet::new(), [node].into()).await
     }
 
@@ -84,7 +86,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`MembersError`].
-    pub async fn replace_member(&self, old: NodeId, new: NodeId) -> Result<MembersOutcome, MembersError> {
+    pub async fn replace_member(&self, old: NodeId, new: NodeId) -> Result<MemberChangeOutcome, MembersError> {
         self.reconfigure([new].into(), [old].into()).await
     }
 
@@ -92,7 +94,7 @@ impl Node {
         &self,
         promote: BTreeSet<NodeId>,
         remove: BTreeSet<NodeId>,
-    ) -> Result<MembersOutcome, MembersError> {
+    ) -> Result<MemberChangeOutcome, MembersError> {
         self.change_members(MembershipChange::Reconfigure { promote, remove }).await
     }
 
@@ -114,7 +116,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`MembersError`].
-    pub async fn change_members(&self, change: MembershipChange) -> Result<MembersOutcome, MembersError> {
+    pub async fn change_members(&self, change: MembershipChange) -> Result<MemberChangeOutcome, MembersError> {
         let deadline = Instant::now() + self.shared.request_timeout;
         if let MembershipChange::Reconfigure { remove, .. } = &change
             && !remove.is_empty()
@@ -131,7 +133,7 @@ impl Node {
     pub async fn change_members_accepting_data_loss(
         &self,
         change: MembershipChange,
-    ) -> Result<MembersOutcome, MembersError> {
+    ) -> Result<MemberChangeOutcome, MembersError> {
         self.request_change(&change, Instant::now() + self.shared.request_timeout).await
     }
 
@@ -142,23 +144,25 @@ impl Node {
         let applied = furthest_applied(&health.observations);
         loop {
             match can_remove(&health.observations, removed, applied) {
-                RemovalVerdict::Safe => return Ok(()),
+                MemberRemovalDecision::Safe => return Ok(()),
                 // A member that is cut off can't see the others' copies, so the client should ask another one.
-                RemovalVerdict::LastCopy(_) | RemovalVerdict::Undecided if self.current_leader().is_none() => {
+                MemberRemovalDecision::LastCopy(_) | MemberRemovalDecision::Undecided
+                    if self.current_leader().is_none() =>
+                {
                     if Instant::now() >= deadline {
-                        let superseded = self.superseded_by().map(|by| MembersObstacle::Superseded { by });
-                        let reason = superseded.unwrap_or(MembersObstacle::NoLeader);
+                        let superseded = self.superseded_by().map(|by| MemberChangeBlocker::Superseded { by });
+                        let reason = superseded.unwrap_or(MemberChangeBlocker::NoLeader);
                         return Err(MembersError::NotYet { within: self.shared.request_timeout, reason });
                     }
                     sleep(PAUSE).await;
                 }
-                RemovalVerdict::LastCopy(reason) if Instant::now() >= refusal_time => {
+                MemberRemovalDecision::LastCopy(reason) if Instant::now() >= refusal_time => {
                     return Err(MembersError::LastCopy { reason });
                 }
-                RemovalVerdict::Undecided if Instant::now() >= deadline => {
+                MemberRemovalDecision::Undecided if Instant::now() >= deadline => {
                     return Err(MembersError::CopiesUnconfirmed { within: self.shared.request_timeout });
                 }
-                RemovalVerdict::LastCopy(_) | RemovalVerdict::Undecided => sleep(PAUSE).await,
+                MemberRemovalDecision::LastCopy(_) | MemberRemovalDecision::Undecided => sleep(PAUSE).await,
             }
             health = self.fresh_cluster_health().await;
         }
@@ -168,11 +172,11 @@ impl Node {
         &self,
         change: &MembershipChange,
         deadline: Instant,
-    ) -> Result<MembersOutcome, MembersError> {
+    ) -> Result<MemberChangeOutcome, MembersError> {
         let within = self.shared.request_timeout;
         while let Some(node) = self.promotes_without_bucket(change) {
             if Instant::now() >= deadline {
-                return Err(MembersError::NotYet { within, reason: MembersObstacle::NoBucket { node } });
+                return Err(MembersError::NotYet { within, reason: MemberChangeBlocker::NoBucket { node } });
             }
             sleep(PAUSE).await;
         }
@@ -195,22 +199,22 @@ impl Node {
     /// for the election.
     ///
     /// # Errors
-    /// See [`TransferRefusal`].
-    pub async fn change_leader(&self, to: Option<NodeId>) -> Result<LeaderTransfer, TransferRefusal> {
+    /// See [`LeaderTransferRefusal`].
+    pub async fn change_leader(&self, to: Option<NodeId>) -> Result<LeaderTransfer, LeaderTransferRefusal> {
         let own = self.shared.identity.node;
         let time_max = self.shared.request_timeout;
         if self.is_leader() && to == Some(own) {
             return Ok(LeaderTransfer::AlreadySo(own));
         }
         // A fixed goal, because under load a follower is always a few entries behind.
-        let plan = TransferAttempt { node: self, wanted: to, goal: self.status().commit_index() };
+        let plan = LeaderTransferAttempt { node: self, wanted: to, goal: self.status().commit_index() };
         self.shared.requests.transfer_leadership(&plan, Instant::now() + time_max).await.map(LeaderTransfer::Changed)
     }
 
     /// `wanted` if it can take over now, or the best voter that can. A successor holds the log up to `goal`.
-    fn successor(&self, wanted: Option<NodeId>, goal: LogIndex) -> Result<NodeId, TransferRefusal> {
+    fn successor(&self, wanted: Option<NodeId>, goal: LogIndex) -> Result<NodeId, LeaderTransferRefusal> {
         if !self.is_leader() {
-            return Err(TransferRefusal::NotLeader);
+            return Err(LeaderTransferRefusal::NotLeader);
         }
         let status = self.status();
         let full = self.full_members();
@@ -218,17 +222,19 @@ impl Node {
         let silence_max = self.shared.election_ticks_min;
         let is_connected = |node| status.peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
         let check = |node: NodeId| match core.check_successor(node, goal, silence_max) {
-            Err(IneligibleReason::NotAVoter) if core.membership.incarnation(node).is_some() => {
-                Err(TransferRefusal::NotAVoter(node))
+            Err(SuccessorIneligibility::NotAVoter) if core.membership.incarnation(node).is_some() => {
+                Err(LeaderTransferRefusal::NotAVoter(node))
             }
-            Err(IneligibleReason::NotAVoter) => Err(TransferRefusal::NotAMember(node)),
+            Err(SuccessorIneligibility::NotAVoter) => Err(LeaderTransferRefusal::NotAMember(node)),
             // A new leader's status has no follower progress for the first few ticks.
-            _ if !core.progress.contains_key(&node) => Err(TransferRefusal::Behind(node)),
-            fit if fit == Err(IneligibleReason::Silent) || !is_connected(node) => Err(TransferRefusal::Down(node)),
-            _ if full.contains(&node) => Err(TransferRefusal::DiskFull(node)),
+            _ if !core.progress.contains_key(&node) => Err(LeaderTransferRefusal::Behind(node)),
+            fit if fit == Err(SuccessorIneligibility::Silent) || !is_connected(node) => {
+                Err(LeaderTransferRefusal::Down(node))
+            }
+            _ if full.contains(&node) => Err(LeaderTransferRefusal::DiskFull(node)),
             // Under load, a follower nearly always waits for the payload of a recent entry.
-            Ok(()) | Err(IneligibleReason::WaitingForPayload) => Ok(node),
-            Err(_) => Err(TransferRefusal::Behind(node)),
+            Ok(()) | Err(SuccessorIneligibility::WaitingForPayload) => Ok(node),
+            Err(_) => Err(LeaderTransferRefusal::Behind(node)),
         };
         if let Some(node) = wanted {
             return check(node);
@@ -237,34 +243,34 @@ impl Node {
             let others = core.membership.voters.keys().filter(|node| **node != status.node());
             let mut refusals = others.filter_map(|node| check(*node).err());
             refusals
-                .find(|refusal| matches!(refusal, TransferRefusal::Behind(_)))
-                .unwrap_or(TransferRefusal::NoCandidate)
+                .find(|refusal| matches!(refusal, LeaderTransferRefusal::Behind(_)))
+                .unwrap_or(LeaderTransferRefusal::NoCandidate)
         })
     }
 }
 
 /// A single attempt at the leader.
-struct TransferAttempt<'a> {
+struct LeaderTransferAttempt<'a> {
     node: &'a Node,
     wanted: Option<NodeId>,
     goal: LogIndex,
 }
 
-impl TransferPlan for TransferAttempt<'_> {
-    type Error = TransferRefusal;
+impl LeaderTransferPolicy for LeaderTransferAttempt<'_> {
+    type Error = LeaderTransferRefusal;
 
     const REPEATS: bool = false;
 
-    fn target(&self) -> Result<NodeId, TransferRefusal> {
+    fn target(&self) -> Result<NodeId, LeaderTransferRefusal> {
         self.node.successor(self.wanted, self.goal)
     }
 
-    fn is_temporary(refusal: &TransferRefusal) -> bool {
-        matches!(refusal, TransferRefusal::Behind(_))
+    fn is_temporary(refusal: &LeaderTransferRefusal) -> bool {
+        matches!(refusal, LeaderTransferRefusal::Behind(_))
     }
 
-    fn not_elected(to: NodeId) -> TransferRefusal {
-        TransferRefusal::NotElected(to)
+    fn not_elected(to: NodeId) -> LeaderTransferRefusal {
+        LeaderTransferRefusal::NotElected(to)
     }
 }
 
@@ -276,7 +282,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_peers::MembersObstacle;
+    use blockraft_peers::MemberChangeBlocker;
     use blockraft_types::NodeId;
     use futures::future::join_all;
 
@@ -292,7 +298,10 @@ mod tests {
         join_all(nodes[1..].iter().map(Node::shutdown)).await;
         until(async || nodes[0].current_leader().is_none()).await;
         let removed = nodes[0].remove_member(NodeId(1)).await;
-        assert!(matches!(removed, Err(MembersError::NotYet { reason: MembersObstacle::NoLeader, .. })), "{removed:?}");
+        assert!(
+            matches!(removed, Err(MembersError::NotYet { reason: MemberChangeBlocker::NoLeader, .. })),
+            "{removed:?}"
+        );
         nodes[0].shutdown().await;
     }
 }

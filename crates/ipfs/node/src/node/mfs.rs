@@ -46,7 +46,7 @@ impl Node {
     /// A handle to the MFS, without an import. A change that needs an import opens its own; a [draft](Mfs::draft) isn't
     /// protected from garbage collection.
     #[must_use]
-    pub fn folders(&self) -> Mfs {
+    pub fn mfs(&self) -> Mfs {
         Mfs { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
     }
 
@@ -55,6 +55,6 @@ impl Node {
     /// # Errors
     /// See [`NodeMfsError`].
     pub async fn open_mfs(&self) -> Result<Mfs, NodeMfsError> {
-        Ok(Mfs { keeping: Some(PinningImport::begin(self.pin_set()).await?), ..self.folders() })
+        Ok(Mfs { keeping: Some(PinningImport::begin(self.pin_set()).await?), ..self.mfs() })
     }
 }

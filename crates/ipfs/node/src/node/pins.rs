@@ -4,13 +4,13 @@ use core::time::Duration;
 use std::collections::{BTreeSet, HashSet};
 use std::mem;
 
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::notes::parse_id;
 use blockraft_catalog::{
-    AsOf, CatalogReader, Command, DagCommand, DagCompleteness, DagLinks, DagNodeId, DagOutcome, GradualPin, ListedPin,
-    MissingDagNode, MissingPart, NewPin, Owner, PinCursor, PinHold, PinId, PinPage, PinPhase, PinRoot, PinUpdate,
-    RequestCommand,
+    CatalogReader, Command, DagCommand, DagCompleteness, DagLinks, DagNodeId, DagOutcome, GradualPin, ListedPin,
+    MissingDagNode, MissingDagNodePart, NewPin, Owner, PinCursor, PinHold, PinId, PinPage, PinPhase, PinRoot,
+    PinUpdate, RequestCommand, ValueAtLogPosition,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -27,7 +27,7 @@ use tracing::{debug, warn};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
-use crate::pins::dag::{LinkError, MISSING_MAX, PinError, RELEASE_TIME_MAX, linked, unread};
+use crate::pins::dag::{MISSING_MAX, PinError, RELEASE_TIME_MAX, RecordLinksError, linked, unread};
 use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
 use crate::pins::linking::{LINK_READS_MAX, links_of};
 use crate::pins::options::{invalid, notes_of};
@@ -52,8 +52,8 @@ impl Node {
     /// with the block's bytes: the caller decodes the block, and is trusted.
     ///
     /// # Errors
-    /// See [`LinkError`].
-    pub async fn link(&self, parent: DagNodeId, links: DagLinks) -> Result<Written, LinkError> {
+    /// See [`RecordLinksError`].
+    pub async fn link(&self, parent: DagNodeId, links: DagLinks) -> Result<Written, RecordLinksError> {
         let (written, _) = self.command(Command::Link { parent, links }).await?;
         linked(written)
     }
@@ -141,7 +141,7 @@ impl Node {
         let deadline = Instant::now() + time_max;
         loop {
             let page = self.shared.reader.lacking(pin, after, position.index).await?;
-            let absent = page.items.iter().filter(|missing| missing.lack == MissingPart::Block);
+            let absent = page.items.iter().filter(|missing| missing.lack == MissingDagNodePart::Block);
             missing.extend(absent.take(MISSING_MAX - missing.len()));
             let unread = unread(&page.items);
             has_read |= !unread.is_empty();
@@ -317,7 +317,7 @@ impl Node {
         let closing = self.shared.writer.closing.clone();
         let measure = move |rows: &CatalogReader<_>| {
             let value = rows.measure_pin(&pin, || begun.elapsed() < time_max && !closing.is_cancelled())?;
-            Ok(AsOf { position, value })
+            Ok(ValueAtLogPosition { position, value })
         };
         let measured = async {
             let size = self.shared.reader.look_up(Consistency::Confirmed { at_least: position }, measure).await?.value;
@@ -523,15 +523,15 @@ impl LinkWalk<'_> {
 }
 
 /// The position of a block's link record; `None` if the block is gone.
-fn recorded_at(dag_node: DagNodeId, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
+fn recorded_at(dag_node: DagNodeId, linked: Result<Written, RecordLinksError>) -> Result<Option<Position>, PinError> {
     match linked {
         Ok(written) => Ok(Some(written.position)),
-        Err(LinkError::Absent) => Ok(None),
-        Err(LinkError::TooManyCodecs) => {
-            warn!(block = %Cid::v1(IdentityPlaceholder::unmarked(dag_node.codec), dag_node.multihash), "codecs_full");
+        Err(RecordLinksError::Absent) => Ok(None),
+        Err(RecordLinksError::TooManyCodecs) => {
+            warn!(block = %Cid::v1(IdentityCidPlaceholder::unmarked(dag_node.codec), dag_node.multihash), "codecs_full");
             Err(PinError::TooManyCodecs)
         }
-        Err(LinkError::Write(error)) => Err(error.into()),
+        Err(RecordLinksError::Write(error)) => Err(error.into()),
     }
 }
 

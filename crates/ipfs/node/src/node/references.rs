@@ -8,9 +8,10 @@ use std::sync::Arc;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, CommandAuthor, DagCommand, DagOutcome, GradualPin, Label, LifetimeCommand, NewPin, Notes,
-    Owner, PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Reference, ReferenceChange,
-    ReferencePage, ReferenceRetention, ReferenceTarget, RequestCommand, Reserved, RowError, Table, VERSIONS_MAX,
+    CatalogReader, CommandAuthor, DagCommand, DagOutcome, GradualPin, Label, LifetimeCommand, NewPin, Notes, Owner,
+    PinId, PinMode, PinPhase, PinRoot, PinSelection, ReadRowError, Reference, ReferenceChange, ReferencePage,
+    ReferenceRetention, ReferenceTarget, RequestCommand, ReservedReferenceKind, Table, UnpinModeFilter,
+    UnpinNameFilter, VERSIONS_MAX, ValueAtLogPosition,
 };
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_node_core::member::consistency::Consistency;
@@ -214,7 +215,7 @@ impl Node {
             if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
                 command.split_author()
                 && change.target.is_some()
-                && !Reserved::covers(change.name.as_str())
+                && !ReservedReferenceKind::covers(change.name.as_str())
             {
                 let limit = self.adaptive_timeout(HOLD_TIMEOUT, ROUND_TRIPS);
                 let _repeated_before_a_deletion = timeout(limit, self.hold_reference(&change.name)).await;
@@ -461,9 +462,9 @@ impl Node {
 }
 
 /// Two seeks at most, so that a cluster without references deletes blocks at full speed.
-fn has_user_references(rows: &KeeperCatalog) -> Result<bool, RowError> {
+fn has_user_references(rows: &KeeperCatalog) -> Result<bool, ReadRowError> {
     match rows.references("", None, 1)?.value.references.first() {
-        Some((name, _)) if Reserved::covers(name.as_str()) => {
+        Some((name, _)) if ReservedReferenceKind::covers(name.as_str()) => {
             Ok(!rows.references("", after_reserved().as_ref(), 1)?.value.references.is_empty())
         }
         first => Ok(first.is_some()),
@@ -471,22 +472,22 @@ fn has_user_references(rows: &KeeperCatalog) -> Result<bool, RowError> {
 }
 
 /// The references on one page that need a version and have none, and the start of the next page.
-fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), RowError> {
+fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), ReadRowError> {
     let page = rows.references("", after, HOLD_PAGE)?.value;
     let mut names = Vec::new();
     for (name, reference) in page.references {
-        let needs_pin = !Reserved::covers(name.as_str()) && !is_self_contained(&reference.target.0);
+        let needs_pin = !ReservedReferenceKind::covers(name.as_str()) && !is_self_contained(&reference.target.0);
         if needs_pin && rows.retention(&name)?.value.is_none() {
             names.push(name);
         }
     }
-    let skips_reserved = page.next.as_ref().is_some_and(|next| Reserved::covers(next.as_str()));
+    let skips_reserved = page.next.as_ref().is_some_and(|next| ReservedReferenceKind::covers(next.as_str()));
     Ok((names, page.next.max(after_reserved().filter(|_| skips_reserved))))
 }
 
 /// A name that sorts after all of blockraft's reserved reference names.
 fn after_reserved() -> Option<Label> {
-    Label::new(format!("{}{}", Reserved::NAMESPACE, char::MAX)).ok()
+    Label::new(format!("{}{}", ReservedReferenceKind::NAMESPACE, char::MAX)).ok()
 }
 
 /// Whether a CID carries all its content, and needs no block.
@@ -501,11 +502,11 @@ fn list_without_times(
     prefix: &str,
     after: Option<&Label>,
     limit: usize,
-) -> Result<AsOf<ReferencePage>, RowError> {
+) -> Result<ValueAtLogPosition<ReferencePage>, ReadRowError> {
     if prefix.starts_with(Label::TIMES_PREFIX) {
         return rows.references(prefix, after, limit);
     }
-    let AsOf { mut position, value: mut page } = rows.references(prefix, after, limit)?;
+    let ValueAtLogPosition { mut position, value: mut page } = rows.references(prefix, after, limit)?;
     let hidden = page.references.extract_if(.., |(name, _)| name.as_str().starts_with(Label::TIMES_PREFIX)).count();
     if hidden > 0 && page.next.is_some() {
         let after_all_times = Label::new(format!("{}~", Label::TIMES_PREFIX)).ok();
@@ -514,7 +515,7 @@ fn list_without_times(
         position = rest.position;
         page.next = rest.value.next;
     }
-    Ok(AsOf { position, value: page })
+    Ok(ValueAtLogPosition { position, value: page })
 }
 
 /// All targets, each with the log index that set it.
@@ -551,13 +552,17 @@ impl ReferenceMove {
 
     /// Removes the pin that an author has set for the move.
     fn unstage(&self) -> RequestCommand {
-        let names = PinNames::Only(self.version.clone());
-        RequestCommand::RemoveOwnPins(PinSelection::new(PinRoot::for_cid(&self.target), PinModes::Both, names))
+        let names = UnpinNameFilter::Only(self.version.clone());
+        RequestCommand::RemoveOwnPins(PinSelection::new(PinRoot::for_cid(&self.target), UnpinModeFilter::Both, names))
     }
 }
 
 /// Looks among the kept versions first. For a root in the reference's history, any complete recursive pin counts.
-fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Result<Option<TenantVersion>, RowError> {
+fn find_tenant_version(
+    rows: &KeeperCatalog,
+    name: &Label,
+    root: PinRoot,
+) -> Result<Option<TenantVersion>, ReadRowError> {
     for id in rows.retention(name)?.value.unwrap_or_default().pins {
         if let Some(pin) = rows.gradual_pin(&id)?.value
             && pin.root_with_cid_version().matches(&root)
@@ -589,7 +594,7 @@ fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Res
 }
 
 /// The owner of a complete recursive pin, if it may move the reference.
-fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result<Option<Owner>, RowError> {
+fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result<Option<Owner>, ReadRowError> {
     let keeps_dag = pin.phase == PinPhase::Complete && pin.mode == PinMode::Recursive;
     let Some(tenant) = pin.owner.filter(|_| keeps_dag) else { return Ok(None) };
     let is_granted = rows.owner(&tenant)?.value.is_some_and(|record| record.references.contains(name));

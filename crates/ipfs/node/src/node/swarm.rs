@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Reserved};
+use blockraft_catalog::{Label, ReservedReferenceKind};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_protocol::client::{KeyReport, MissingKey};
+use blockraft_protocol::client::{IpnsKeyReport, MissingKey};
 use blockraft_types::NodeId;
 use multibase::Base;
 use tokio::sync::mpsc;
@@ -16,7 +16,9 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::swarm::config::{SharingPolicy, SwarmConfig};
 use crate::swarm::fetches::{beat, run_own, take_over};
-use crate::swarm::key_requests::{KeyCaller, KeyMessage, KeyProblems, KeyRequest, KeyResponse, RESPONSE_TIMEOUT, send};
+use crate::swarm::key_requests::{
+    IpnsKeyProblems, KeyMessage, KeyRequest, KeyRequestSender, KeyResponse, RESPONSE_TIMEOUT, send,
+};
 use crate::swarm::status::FetchCounts;
 use crate::swarm::traits::Swarm;
 
@@ -96,13 +98,13 @@ impl Node {
     /// The other members' requests for keys. Without a receiver, the response is [`KeyResponse::Unsupported`].
     #[doc(hidden)]
     #[must_use]
-    pub fn key_requests(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
+    pub fn key_requests(&self) -> mpsc::Receiver<(KeyRequestSender, KeyRequest)> {
         self.shared.swarm.key_request_router.serve()
     }
 
     /// Responds to a request, unless the caller isn't a member.
     #[doc(hidden)]
-    pub fn respond_with_keys(&self, KeyCaller(peer, number): KeyCaller, response: KeyResponse) {
+    pub fn respond_with_keys(&self, KeyRequestSender(peer, number): KeyRequestSender, response: KeyResponse) {
         if self.memberships().borrow().membership.incarnation(peer).is_some() {
             let _lost_as_by_a_network = send(&*self.shared.transport, peer, number, &KeyMessage::Response(response));
         }
@@ -121,12 +123,12 @@ impl Node {
 
     /// Sets what this node's health reports say about its keys.
     #[doc(hidden)]
-    pub fn report_keys(&self, report: KeyReport, problems: KeyProblems) {
+    pub fn report_keys(&self, report: IpnsKeyReport, problems: IpnsKeyProblems) {
         self.shared.swarm.key_request_router.set_report(report, problems);
     }
 
     /// The swarm's last report. Without a swarm, the node lacks every key that has a live record.
-    pub(crate) async fn key_report(&self) -> Option<(KeyReport, KeyProblems)> {
+    pub(crate) async fn key_report(&self) -> Option<(IpnsKeyReport, IpnsKeyProblems)> {
         if self.shared.swarm.key_request_router.running_server().is_some() {
             return self.shared.swarm.key_request_router.report();
         }
@@ -134,25 +136,25 @@ impl Node {
         let mut after = None;
         loop {
             let page = self
-                .references(Reserved::IpnsKey.prefix().to_owned(), after, KEY_PAGE, Consistency::Local)
+                .references(ReservedReferenceKind::IpnsKey.prefix().to_owned(), after, KEY_PAGE, Consistency::Local)
                 .await
                 .ok()?
                 .value;
             for (label, reference) in page.references {
-                // The layout of `KeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
+                // The layout of `SettingHeadRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
                 let is_live = matches!(reference.target.record::<(String, bool)>(), Ok((_, false)));
-                if !is_live || lacking.len() == KeyReport::LACKING_MAX {
+                if !is_live || lacking.len() == IpnsKeyReport::LACKING_MAX {
                     continue;
                 }
-                let peer_id = label.as_str().strip_prefix(Reserved::IpnsKey.prefix())?;
-                let binding = Label::new(format!("{}{peer_id}", Reserved::IpnsName.prefix())).ok()?;
+                let peer_id = label.as_str().strip_prefix(ReservedReferenceKind::IpnsKey.prefix())?;
+                let binding = Label::new(format!("{}{peer_id}", ReservedReferenceKind::IpnsName.prefix())).ok()?;
                 let is_published = self.reference(binding, Consistency::Local).await.ok()?.value.is_some();
                 lacking.extend(ipns_name(peer_id).map(|id| MissingKey::new(id, is_published)));
             }
             after = page.next;
             if after.is_none() {
-                let report = if lacking.is_empty() { KeyReport::NoSwarm } else { KeyReport::Lacks(lacking) };
-                return Some((report, KeyProblems::default()));
+                let report = if lacking.is_empty() { IpnsKeyReport::NoSwarm } else { IpnsKeyReport::Lacks(lacking) };
+                return Some((report, IpnsKeyProblems::default()));
             }
         }
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::tiering::{
-    BucketTier, ColdChange, ColdCommand, CommandPosition, HistoryChange, PackRecord, TierPhase,
+    BucketTier, CommandPosition, PackRecord, RestorePointHistoryChange, TierPhase, TieringChange, TieringCommand,
 };
-use blockraft_catalog::{Label, RowError};
+use blockraft_catalog::{Label, ReadRowError};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringCatalog};
-use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus};
+use blockraft_node_core::tiering::{BucketPrefix, TieringCatalog, TieringError, TieringPolicy};
+use blockraft_protocol::client::{BucketOperation, BucketPhase, BucketStatus, MemberBucketStatus};
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join};
 use tokio::time::{Instant, sleep, timeout};
@@ -34,13 +34,13 @@ impl Node {
     /// Sets when blocks are packed and evicted, and how long packs and checkpoints are kept.
     ///
     /// `local_bytes` only steers evictions. For a hard limit, the block store has to refuse puts.
-    pub fn set_cold_policy(&self, policy: ColdPolicy) {
+    pub fn set_cold_policy(&self, policy: TieringPolicy) {
         *self.shared.reader.bucket.policy.lock() = policy;
     }
 
     /// Carries out a request about the bucket, for administrators only. An attachment takes up to three times as long
     /// as other requests. After a forced recovery, an adoption listens for running old members for 450
-    /// [beats](ColdPolicy::beat), which is 45 seconds by default.
+    /// [beats](TieringPolicy::beat), which is 45 seconds by default.
     ///
     /// # Errors
     /// See [`BucketError`].
@@ -58,9 +58,9 @@ impl Node {
                 if !self.shared.reader.bucket.policy.lock().has_space_for(&state) {
                     return Err(BucketError::NoSpace { node: self.shared.identity.node, bytes: state.bytes });
                 }
-                (tier.id, ColdChange::BeginDetach)
+                (tier.id, TieringChange::BeginDetach)
             }
-            (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
+            (BucketOperation::Detach, Some(tier)) => (tier.id, TieringChange::Detach(tier.since)),
             (BucketOperation::Move(address), _) => {
                 return self
                     .move_to(address, attached?, ObjectLossPolicy::Refused)
@@ -79,21 +79,21 @@ impl Node {
             (_, Some(tier)) if tier.is_moving() => {
                 return Err(BucketError::Moving { address: tier.address.to_string() });
             }
-            (BucketOperation::Checkpoint, _) => (attached?.id, ColdChange::WantCheckpoint),
+            (BucketOperation::Checkpoint, _) => (attached?.id, TieringChange::WantCheckpoint),
             (BucketOperation::Purge, Some(tier)) if !tier.former.is_empty() => return Err(BucketError::AwaitsAdoption),
-            (BucketOperation::Purge, _) => (attached?.id, ColdChange::WantPurge),
+            (BucketOperation::Purge, _) => (attached?.id, TieringChange::WantPurge),
             (BucketOperation::AdoptIfNewest, _) => {
                 let tier = attached?;
                 self.refuse_later_state(tier).await?;
                 self.refuse_running_members(tier).await?;
                 // Members that stopped during the wait may have saved a final state.
                 self.refuse_later_state(tier).await?;
-                (tier.id, ColdChange::Adopt)
+                (tier.id, TieringChange::Adopt)
             }
             (BucketOperation::Adopt, _) => {
                 let tier = attached?;
                 self.refuse_running_members(tier).await?;
-                (tier.id, ColdChange::Adopt)
+                (tier.id, TieringChange::Adopt)
             }
             (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
         };
@@ -154,7 +154,7 @@ impl Node {
             match has_response.await {
                 Ok(false) => Ok(()),
                 Ok(true) => Err(BucketError::OldClusterRuns),
-                Err(error) => Err(BucketError::Unusable { node, failure: ColdError::to_string(&error) }),
+                Err(error) => Err(BucketError::Unusable { node, failure: TieringError::to_string(&error) }),
             }
         })
     }
@@ -177,20 +177,20 @@ impl Node {
             let created = self.shared.reader.bucket.mark_prefix(&marked, &live).await;
             let prefix = created.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
             if let Some(tier) = in_use {
-                self.change_bucket(id, ColdChange::Attach(tier.since)).await?;
+                self.change_bucket(id, TieringChange::Attach(tier.since)).await?;
                 if tier.is_moving() {
                     self.update_move_notice().await;
                 }
                 return Ok(());
             }
-            let since = self.change_bucket(id, ColdChange::Propose(label)).await?;
+            let since = self.change_bucket(id, TieringChange::Propose(label)).await?;
             if let Err(error) = self.await_reports(since).await {
-                if self.change_bucket(id, ColdChange::Detach(since)).await.is_ok() {
+                if self.change_bucket(id, TieringChange::Detach(since)).await.is_ok() {
                     prefix.abandon().await;
                 }
                 return Err(error);
             }
-            self.change_bucket(id, ColdChange::Attach(since)).await?;
+            self.change_bucket(id, TieringChange::Attach(since)).await?;
             info!(address, "attached_bucket");
             Ok(())
         })
@@ -216,8 +216,8 @@ impl Node {
                 async { self.shared.reader.bucket.unchecked(&moved, Arc::default()).await?.check_marker().await };
             let failure = match timeout(self.shared.request_timeout / 2, check).await {
                 Ok(Ok(())) => return Ok(()),
-                Ok(Err(ColdError::Unmarked { key })) => format!("{key} is missing"),
-                Ok(Err(ColdError::TakenOver { .. })) => "another cluster owns the copied bucket prefix".to_owned(),
+                Ok(Err(TieringError::Unmarked { key })) => format!("{key} is missing"),
+                Ok(Err(TieringError::TakenOver { .. })) => "another cluster owns the copied bucket prefix".to_owned(),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "the request timed out".to_owned(),
             };
@@ -249,12 +249,12 @@ impl Node {
                 let id = if accepts_loss { self.prepare_lossy_move(tier, &address).await? } else { random() >> 1 };
                 let prefix = label(self.shared.reader.bucket.prefix_name(tier))?;
                 let address = address.clone();
-                self.change_bucket(tier.id, ColdChange::BeginMove { folder: prefix, id, address }).await?
+                self.change_bucket(tier.id, TieringChange::BeginMove { folder: prefix, id, address }).await?
             };
             // By the end of the move, the members' credentials may fit only the new server.
             let (reported, ()) = join(self.await_reports(since), self.update_move_notice()).await;
             reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
-            self.change_bucket(tier.id, ColdChange::EndMove(since)).await?;
+            self.change_bucket(tier.id, TieringChange::EndMove(since)).await?;
             info!(%address, accepts_loss, "moved_bucket");
             self.update_move_notice().await;
             // The response counts the missing packs, once the leader has listed the new bucket.
@@ -274,7 +274,7 @@ impl Node {
         let marked = self.shared.reader.bucket.mark_prefix(&moved, &[]).await;
         marked.map_err(|error| BucketError::Unusable { node, failure: error.to_string() })?;
         if tier.phase == TierPhase::Detaching {
-            self.change_bucket(tier.id, ColdChange::Attach(tier.since)).await?;
+            self.change_bucket(tier.id, TieringChange::Attach(tier.since)).await?;
         }
         Ok(BucketPrefix::lossy_move_id(random()))
     }
@@ -283,7 +283,7 @@ impl Node {
     fn update_move_notice(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let update = async {
-                let tier = self.shared.rows.tier()?.value.ok_or(ColdError::Outdated)?;
+                let tier = self.shared.rows.tier()?.value.ok_or(TieringError::Outdated)?;
                 self.shared.reader.bucket.prefix(&tier).await?.update_move_notice(&tier).await
             };
             let updated = timeout(self.shared.request_timeout / 2, update).await;
@@ -313,8 +313,8 @@ impl Node {
         }
     }
 
-    async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<CommandPosition, BucketError> {
-        let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
+    async fn change_bucket(&self, tier: u64, change: TieringChange) -> Result<CommandPosition, BucketError> {
+        let committed = commit(&self.shared.writer, &self.shared.reader, TieringCommand { tier, change }).await;
         committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
     }
 }
@@ -350,7 +350,7 @@ impl Node {
         }
         let member = |(node, _)| {
             let failure = tier.report_of(node).and_then(|report| report.trouble.clone());
-            BucketMember::new(node, tier.is_ready(node), failure.map(String::from))
+            MemberBucketStatus::new(node, tier.is_ready(node), failure.map(String::from))
         };
         status.members = self.memberships().borrow().membership.members().map(member).collect();
         // Blocks from before the bucket was attached are counted even if they aren't queued yet.
@@ -482,8 +482,8 @@ impl Node {
             }
         };
         let ask = async {
-            for change in [HistoryChange::Keep, HistoryChange::Want] {
-                let command = ColdCommand { tier: id, change: ColdChange::History(change) };
+            for change in [RestorePointHistoryChange::Keep, RestorePointHistoryChange::Want] {
+                let command = TieringCommand { tier: id, change: TieringChange::History(change) };
                 while commit(writer, reader, command.clone()).await.is_err() {
                     sleep(RESTORE_POINT_PAUSE).await;
                 }
@@ -510,7 +510,7 @@ enum ObjectLossPolicy {
 }
 
 /// A few packs with live blocks. Empty only if there is no such pack.
-fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, RowError> {
+fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, ReadRowError> {
     let mut after = CommandPosition::ZERO;
     loop {
         let page = rows.packs(after, usize::MAX)?;

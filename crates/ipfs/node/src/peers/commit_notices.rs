@@ -1,10 +1,10 @@
-//! An outbox that delays commit notices, so that the next entry can [announce the commit](NoticePacer) instead.
+//! An outbox that delays commit notices, so that the next entry can [announce the commit](CommitNoticePacer) instead.
 
 use std::sync::Arc;
 
 use blockraft_driver::outbox::{Outbox, SendOutcome};
 use blockraft_node_core::member::freshness::MonotonicTime;
-use blockraft_node_core::member::pacing::notices::{CommitNotice, HOLD, NoticeAction, NoticePacer};
+use blockraft_node_core::member::pacing::notices::{CommitNotice, CommitNoticeAction, CommitNoticePacer, HOLD};
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use crate::runtime;
 pub(crate) struct CommitNotices<O> {
     outbox: O,
     /// Locked while a message is sent, so that a peer's messages keep their order.
-    notices: Mutex<NoticePacer>,
+    notices: Mutex<CommitNoticePacer>,
     started: Instant,
     /// Wakes the background task when a notice is held back.
     held: mpsc::Sender<()>,
@@ -56,13 +56,13 @@ impl<O: Outbox> Outbox for CommitNotices<O> {
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         let mut notices = self.notices.lock();
         match notices.pass(MonotonicTime(self.started.elapsed()), to, group, &message) {
-            NoticeAction::Held => {
+            CommitNoticeAction::Held => {
                 trace!("held_commit_notice");
                 let _or_told_already = self.held.try_send(());
                 return SendOutcome::Queued;
             }
-            NoticeAction::After(Some(notice)) => self.release(notice),
-            NoticeAction::After(None) => {}
+            CommitNoticeAction::After(Some(notice)) => self.release(notice),
+            CommitNoticeAction::After(None) => {}
         }
         self.outbox.send(to, group, message, bodies)
     }

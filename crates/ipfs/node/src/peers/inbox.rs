@@ -8,23 +8,23 @@
 use std::sync::Arc;
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_node_core::member::decoded::DecodedBodies;
+use blockraft_node_core::member::decoded::DecodedEntryCache;
 use blockraft_node_core::member::snapshot::received_chunk;
 use blockraft_node_core::payloads::ExchangeInput;
-use blockraft_node_core::payloads::message::BulkHeader;
-use blockraft_peers::IncomingWork;
+use blockraft_node_core::payloads::message::BulkTransferHeader;
+use blockraft_peers::IncomingPeerWork;
 use blockraft_transport::{Bulk, Incoming, Peer, Transport};
 use blockraft_types::frames::frame;
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
 use bytes::Bytes;
 use tracing::{trace, warn};
 
-use crate::data_plane::exchange_frame::{self, BatchedBlock, BulkContent, DeliveryReason, KEY_MARK};
+use crate::data_plane::exchange_frame::{self, BatchedBlock, BlockDeliveryReason, BulkTransferContent, KEY_MARK};
 use crate::data_plane::group_gate::InputBatch;
 use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::BatchProposer;
-use crate::peers::reports::ReportRouter;
+use crate::peers::reports::HealthReportRouter;
 use crate::runtime;
 use crate::swarm::key_requests::KeyRequestRouter;
 use crate::write::verifier::HashVerifier;
@@ -36,9 +36,9 @@ pub(crate) struct PeerInbox {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) proposer: Arc<BatchProposer>,
     pub(crate) clock: Arc<ClusterClock>,
-    pub(crate) decoded: Arc<DecodedBodies>,
+    pub(crate) decoded: Arc<DecodedEntryCache>,
     pub(crate) verifier: HashVerifier,
-    pub(crate) report_router: Arc<ReportRouter>,
+    pub(crate) report_router: Arc<HealthReportRouter>,
     pub(crate) key_request_router: Arc<KeyRequestRouter>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
@@ -55,11 +55,11 @@ impl PeerInbox {
                 self.clock.ask(peer.node);
             }
             match self.proposer.requests.take(incoming, |_, message, bodies| self.decode_bodies(message, bodies)) {
-                Some(IncomingWork::Serve(serving)) => drop(runtime::spawn(serving)),
-                Some(IncomingWork::Forward(forwarded)) => {
+                Some(IncomingPeerWork::Serve(serving)) => drop(runtime::spawn(serving)),
+                Some(IncomingPeerWork::Forward(forwarded)) => {
                     drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded)));
                 }
-                Some(IncomingWork::Other { from, frame }) => {
+                Some(IncomingPeerWork::Other { from, frame }) => {
                     if let Err(error) = self.exchange(from.node, frame) {
                         warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame");
                     }
@@ -82,7 +82,7 @@ impl PeerInbox {
             self.clock.receive(from, message);
             return Ok(());
         }
-        if ReportRouter::is_report_frame(&bytes) {
+        if HealthReportRouter::is_report_frame(&bytes) {
             return self.report_router.receive(from, bytes);
         }
         if exchange_frame::has_mark(&bytes, KEY_MARK) {
@@ -97,7 +97,7 @@ impl PeerInbox {
     }
 
     /// Hands a payload to the data plane. Waits for queue capacity, so that no further transfer is read meanwhile.
-    async fn arrived(&self, from: NodeId, header: BulkHeader, payload: VouchedBlock) {
+    async fn arrived(&self, from: NodeId, header: BulkTransferHeader, payload: VouchedBlock) {
         let bytes = payload.bytes().len();
         let _ = self.driver.gate_payload(ExchangeInput::Arrived { from, header, payload }.into(), bytes).await;
     }
@@ -119,8 +119,8 @@ impl PeerInbox {
     }
 
     /// Receives a chunk of snapshot rows, and checks its digest.
-    async fn rows(&self, from: NodeId, header: BulkHeader, body: &Bytes) {
-        let BulkHeader::Chunk { export, after, rest, digest } = header else { return };
+    async fn rows(&self, from: NodeId, header: BulkTransferHeader, body: &Bytes) {
+        let BulkTransferHeader::Chunk { export, after, rest, digest } = header else { return };
         if BodyDigest::of(body) != digest {
             return warn!(peer = from.0, "refused_rows");
         }
@@ -136,7 +136,7 @@ impl PeerInbox {
     }
 
     /// Receives small blocks of one transfer.
-    async fn blocks(&self, from: Peer, delivery: DeliveryReason, blocks: Vec<BatchedBlock>, mut body: Bytes) {
+    async fn blocks(&self, from: Peer, delivery: BlockDeliveryReason, blocks: Vec<BatchedBlock>, mut body: Bytes) {
         let length: u64 = blocks.iter().map(|packed| u64::from(packed.length)).sum();
         if length != body.len() as u64 {
             return warn!(peer = from.node.0, said = length, bytes = body.len(), "refused_transfer");
@@ -166,7 +166,7 @@ impl PeerInbox {
                 }
             }
         }
-        if matches!(delivery, DeliveryReason::Fetched) && !arrived.is_empty() {
+        if matches!(delivery, BlockDeliveryReason::Fetched) && !arrived.is_empty() {
             trace!("fetched_group");
         }
         let inputs = InputBatch::each(arrived, move |(ticket, payload)| {
@@ -178,8 +178,10 @@ impl PeerInbox {
 
     async fn payload(&self, from: Peer, bulk: Bulk) {
         let (header, checksum) = match exchange_frame::decode_transfer(bulk.header) {
-            Ok(BulkContent::One(header, checksum)) => (header, checksum),
-            Ok(BulkContent::Blocks(delivery, blocks)) => return self.blocks(from, delivery, blocks, bulk.body).await,
+            Ok(BulkTransferContent::One(header, checksum)) => (header, checksum),
+            Ok(BulkTransferContent::Blocks(delivery, blocks)) => {
+                return self.blocks(from, delivery, blocks, bulk.body).await;
+            }
             Err(error) => {
                 warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_transfer");
                 return;

@@ -5,31 +5,31 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
 use blockraft_driver::forwarding::ForwardRoute;
-use blockraft_node_core::member::decoded::{DecodedBodies, DecodedBody};
+use blockraft_node_core::member::decoded::{DecodedEntryBody, DecodedEntryCache};
 use blockraft_node_core::member::forwarding::BatchOutcome;
 use blockraft_node_core::tiering::TieringCatalog;
 use blockraft_peers::{Forwarded, RetrySafety};
 use blockraft_types::Term;
-use blockraft_types::frames::node::NotProposed;
+use blockraft_types::frames::node::ProposalRejection;
 use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::driver::NodeRequests;
-use crate::peers::stop_gate::{self, StopGate};
+use crate::peers::stop_gate::{self, QuorumShutdownGate};
 
 /// Proposes batches, unless the cluster is stopping.
 #[derive(Debug)]
 pub(crate) struct BatchProposer {
     pub(crate) requests: NodeRequests,
-    pub(crate) decoded: Arc<DecodedBodies>,
+    pub(crate) decoded: Arc<DecodedEntryCache>,
     /// Weak, so that tasks that exit shortly after the node don't keep the catalog open.
     rows: Weak<TieringCatalog>,
-    stop_gate: StopGate,
+    stop_gate: QuorumShutdownGate,
 }
 
 impl BatchProposer {
-    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, rows: Weak<TieringCatalog>) -> Self {
-        Self { requests, decoded, rows, stop_gate: StopGate::default() }
+    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedEntryCache>, rows: Weak<TieringCatalog>) -> Self {
+        Self { requests, decoded, rows, stop_gate: QuorumShutdownGate::default() }
     }
 
     /// Whether this node has applied the newest cluster version.
@@ -38,10 +38,10 @@ impl BatchProposer {
         version.is_some_and(|version| version.value == ClusterVersion::NEWEST)
     }
 
-    /// The outcome of writes while the [gate](StopGate) is closed.
+    /// The outcome of writes while the [gate](QuorumShutdownGate) is closed.
     pub(crate) fn refusal_before_stop(&self) -> Option<BatchOutcome> {
         let is_closed = self.stop_gate.is_closed(&*self.rows.upgrade()?, self.requests.driver());
-        is_closed.then_some(BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None })
+        is_closed.then_some(BatchOutcome::NotProposed { reason: ProposalRejection::Stopping, leader: None })
     }
 
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `permit` is released when the batch
@@ -80,7 +80,7 @@ impl BatchProposer {
 
     /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
     /// body, so that the consensus loop finds the commands in the cache.
-    async fn propose(&self, term: Term, decoded: &DecodedBody, body: Bytes) -> BatchOutcome {
+    async fn propose(&self, term: Term, decoded: &DecodedEntryBody, body: Bytes) -> BatchOutcome {
         let has_writes = !decoded.requests().unwrap_or_default().iter().all(stop_gate::passes);
         if let Some(refusal) = self.refusal_before_stop().filter(|_| has_writes) {
             return refusal;

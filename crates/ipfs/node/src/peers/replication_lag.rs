@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::{CatalogReader, Table};
 use blockraft_core::Status as CoreStatus;
-use blockraft_node_core::payloads::{ExchangeInput, LagInputs, QuorumReserve, reserve};
+use blockraft_node_core::payloads::{ExchangeInput, QuorumSafetyMargin, ReplicationLagInputs, reserve};
 use blockraft_types::Role;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -24,17 +24,17 @@ pub(crate) async fn watch_lag(
 ) {
     let mut looks = interval(POLL_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut report = LagReport::default();
+    let mut report = ReplicationLagReporter::default();
     loop {
         looks.tick().await;
         let core = driver.status().core;
         let lags = exchange.borrow().lags.clone();
         let seen = (core.role == Role::Leader && !lags.is_empty()).then(|| reserve(&core.membership, &lags));
         match report.observe(seen.as_ref()) {
-            Some(ReserveChange::Short) => {
+            Some(QuorumMarginChange::Short) => {
                 warn!(node = core.id.0, reserve = ?seen, debts = ?lags, "too_few_voters_close");
             }
-            Some(ReserveChange::Enough) => info!(node = core.id.0, "enough_voters_close"),
+            Some(QuorumMarginChange::Enough) => info!(node = core.id.0, "enough_voters_close"),
             None => {}
         }
         if driver.gate(ExchangeInput::Measured { lag_inputs: measure(&core, rows.state().bytes) }.into()).is_err() {
@@ -44,20 +44,20 @@ pub(crate) async fn watch_lag(
 }
 
 /// The leader's positions, to measure the members against; `None` unless this node leads.
-fn measure(core: &CoreStatus, state_bytes: u64) -> Option<LagInputs> {
+fn measure(core: &CoreStatus, state_bytes: u64) -> Option<ReplicationLagInputs> {
     if core.role != Role::Leader {
         return None;
     }
     let last = core.last.index;
     let compacted = core.anchor.index;
     let others = core.progress.iter().map(|(node, progress)| (*node, progress.match_index));
-    Some(LagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
+    Some(ReplicationLagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
 }
 
 /// Reports a change only after it has persisted, because a newly elected leader doesn't know its followers' progress
 /// yet.
 #[derive(Debug, Default)]
-struct LagReport {
+struct ReplicationLagReporter {
     /// Whether the last report said that too few voters are up to date.
     is_reported_short: bool,
     /// The number of consecutive checks that contradict the last report.
@@ -65,25 +65,25 @@ struct LagReport {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ReserveChange {
+enum QuorumMarginChange {
     Short,
     Enough,
 }
 
-impl LagReport {
-    fn observe(&mut self, seen: Option<&QuorumReserve>) -> Option<ReserveChange> {
+impl ReplicationLagReporter {
+    fn observe(&mut self, seen: Option<&QuorumSafetyMargin>) -> Option<QuorumMarginChange> {
         let Some(seen) = seen else {
             // Another member is the leader, or the lag hasn't been measured yet.
             *self = Self::default();
             return None;
         };
-        let is_short = matches!(seen, QuorumReserve::Short { .. });
+        let is_short = matches!(seen, QuorumSafetyMargin::Short { .. });
         self.looks = if is_short == self.is_reported_short { 0 } else { self.looks + 1 };
         if self.looks < LOOKS_MIN {
             return None;
         }
         *self = Self { is_reported_short: is_short, looks: 0 };
-        Some(if is_short { ReserveChange::Short } else { ReserveChange::Enough })
+        Some(if is_short { QuorumMarginChange::Short } else { QuorumMarginChange::Enough })
     }
 }
 

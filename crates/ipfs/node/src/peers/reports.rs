@@ -13,7 +13,7 @@ use crate::data_plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
 
 /// Passes requests to the task that responds, and responses to the round that waits for them.
 #[derive(Debug)]
-pub(crate) struct ReportRouter {
+pub(crate) struct HealthReportRouter {
     requests: mpsc::Sender<ReportRequest>,
     /// The number of the latest round, and the receiver of its responses.
     round: Mutex<(u64, Option<ResponseSender>)>,
@@ -26,13 +26,13 @@ pub(crate) type ReportRequest = (NodeId, u64);
 
 /// A request for a health report, or the response if it contains a report.
 #[derive(Serialize, Deserialize)]
-struct ReportFrame<R> {
+struct HealthReportFrame<R> {
     mark: u8,
     round: u64,
     report: Option<R>,
 }
 
-impl ReportRouter {
+impl HealthReportRouter {
     pub(crate) fn new() -> (Self, mpsc::Receiver<ReportRequest>) {
         let (requests, received) = mpsc::channel(REQUESTS_MAX);
         (Self { requests, round: Mutex::default() }, received)
@@ -52,7 +52,7 @@ impl ReportRouter {
 
     /// Takes a frame without waiting. If a queue is full, the frame is dropped, and the round times out.
     pub(crate) fn receive(&self, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
-        let ReportFrame::<MemberReport> { round, report, .. } =
+        let HealthReportFrame::<MemberReport> { round, report, .. } =
             without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;
         match (report, &*self.round.lock()) {
             (None, _) => drop(self.requests.try_send((from, round))),
@@ -65,7 +65,7 @@ impl ReportRouter {
 
 /// Encodes a request, or a response if `report` is given.
 pub(crate) fn encode(round: u64, report: Option<&MemberReport>) -> Result<Bytes, EncodeError> {
-    let header = ReportFrame { mark: REPORT_MARK, round, report };
+    let header = HealthReportFrame { mark: REPORT_MARK, round, report };
     frame::encode(FrameKind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
@@ -77,13 +77,13 @@ mod tests {
     use blockraft_protocol::client::{MemberReport, NodeStatus};
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
-    use super::{ReportRouter, encode};
+    use super::{HealthReportRouter, encode};
 
     #[test]
     fn a_request_has_golden_bytes_and_only_responses_to_the_latest_round_arrive() {
-        let (mail, mut requests) = ReportRouter::new();
+        let (mail, mut requests) = HealthReportRouter::new();
         let request = encode(7, None).unwrap();
-        assert!(request.ends_with(&[0xfc, 7, 0]) && ReportRouter::is_report_frame(&request), "{request:?}");
+        assert!(request.ends_with(&[0xfc, 7, 0]) && HealthReportRouter::is_report_frame(&request), "{request:?}");
         mail.receive(NodeId(2), request).unwrap();
         assert_eq!(requests.try_recv(), Ok((NodeId(2), 7)));
 

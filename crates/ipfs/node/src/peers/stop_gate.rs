@@ -15,9 +15,9 @@ use crate::driver::NodeDriver;
 
 /// The instant at which this node learned that stopping voters will break the quorum.
 #[derive(Debug, Default)]
-pub(crate) struct StopGate(Mutex<Option<Instant>>);
+pub(crate) struct QuorumShutdownGate(Mutex<Option<Instant>>);
 
-impl StopGate {
+impl QuorumShutdownGate {
     pub(crate) fn is_closed(&self, rows: &TieringCatalog, driver: &NodeDriver) -> bool {
         let ends = history(rows).is_some_and(|it| ends_quorum(&it, driver));
         let mut since = self.0.lock();

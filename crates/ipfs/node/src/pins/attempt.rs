@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
-use blockraft_node_core::member::pin_machine::{PinAttemptOutcome, PinFillOutcome, PinMachine, PinStep};
+use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Outcome, PinId, PinMode, RequestCommand, UnpinNameFilter};
+use blockraft_node_core::member::pin_machine::{GradualPinStepsOutcome, PinAttemptOutcome, PinMachine, PinStep};
 use blockraft_types::{Position, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
@@ -48,18 +48,18 @@ impl PinSet {
                         filled = Some(pin);
                         match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
                             Ok(PinProgress::Complete { position }) => {
-                                (machine.filled(pin, PinFillOutcome::Complete), position)
+                                (machine.filled(pin, GradualPinStepsOutcome::Complete), position)
                             }
                             Ok(PinProgress::GoesOn { position, .. }) => {
-                                (machine.filled(pin, PinFillOutcome::Partial), position)
+                                (machine.filled(pin, GradualPinStepsOutcome::Partial), position)
                             }
-                            Err(PinError::Gone { .. }) => (machine.filled(pin, PinFillOutcome::Gone), position),
+                            Err(PinError::Gone { .. }) => (machine.filled(pin, GradualPinStepsOutcome::Gone), position),
                             Err(error @ (PinError::Write(_) | PinError::Read(_))) => {
                                 return Err(error.after_first_step());
                             }
                             Err(error) => {
                                 failure = error;
-                                (machine.filled(pin, PinFillOutcome::Failed), position)
+                                (machine.filled(pin, GradualPinStepsOutcome::Failed), position)
                             }
                         }
                     }
@@ -90,7 +90,7 @@ impl PinSet {
 
     /// Whether the requested pin exists, complete or not.
     async fn has_pin(&self, request: &NewPin) -> Result<bool, PinError> {
-        let pins = self.pins_named(request.root, PinNames::Only(request.name.clone())).await?.value;
+        let pins = self.pins_named(request.root, UnpinNameFilter::Only(request.name.clone())).await?.value;
         Ok(pins.iter().any(|pin| pin.extent == extent_of(request.mode)))
     }
 

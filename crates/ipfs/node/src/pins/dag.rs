@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{DagNodeId, LinkOutcome, MissingDagNode, MissingPart, PinId};
-use blockraft_files::dag::links::LinksError;
+use blockraft_catalog::{DagNodeId, LinkOutcome, MissingDagNode, MissingDagNodePart, PinId};
+use blockraft_files::dag::links::ReadLinksError;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
 use thiserror::Error;
@@ -17,7 +17,7 @@ use crate::read_response::Written;
 /// Why the links of a block were not recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum LinkError {
+pub enum RecordLinksError {
     /// The block is absent: put it first.
     #[error("the block isn't stored, so its links weren't recorded")]
     Absent,
@@ -57,7 +57,7 @@ pub enum PinError {
         dag_node: DagNodeId,
         /// The reason.
         #[source]
-        source: Box<LinksError>,
+        source: Box<ReadLinksError>,
     },
     /// A pin with the same root, mode and name has other notes, and stays as it is.
     #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
@@ -132,17 +132,17 @@ impl PinError {
 }
 
 /// The result of a [`Command::Link`](blockraft_catalog::Command::Link).
-pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
+pub(crate) fn linked(written: Written) -> Result<Written, RecordLinksError> {
     match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
         LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),
-        LinkOutcome::Absent => Err(LinkError::Absent),
-        LinkOutcome::TooManyCodecs => Err(LinkError::TooManyCodecs),
+        LinkOutcome::Absent => Err(RecordLinksError::Absent),
+        LinkOutcome::TooManyCodecs => Err(RecordLinksError::TooManyCodecs),
     }
 }
 
 /// The present blocks among `missing`, whose links aren't recorded.
 pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
-    missing.iter().filter(|missing| missing.lack == MissingPart::Links).map(|missing| missing.dag_node).collect()
+    missing.iter().filter(|missing| missing.lack == MissingDagNodePart::Links).map(|missing| missing.dag_node).collect()
 }
 
 /// Limit for the list of missing blocks and links.

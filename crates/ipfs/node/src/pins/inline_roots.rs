@@ -1,8 +1,8 @@
-//! Identity CIDs as the roots of pins. The pin holds an [`IdentityPlaceholder`], from whose bytes listings restore the
+//! Identity CIDs as the roots of pins. The pin holds an [`IdentityCidPlaceholder`], from whose bytes listings restore the
 //! CID.
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_catalog::PinRoot;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -12,13 +12,13 @@ use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
 impl PinSet {
-    /// The root for [`add_in`](Self::add_in) and [`pin_request`](Self::pin_request). Stores the [`IdentityPlaceholder`] of an identity CID, which
+    /// The root for [`add_in`](Self::add_in) and [`pin_request`](Self::pin_request). Stores the [`IdentityCidPlaceholder`] of an identity CID, which
     /// can be collected until a pin holds it: call this method before each attempt.
     ///
     /// # Errors
     /// See [`WriteError`].
     pub async fn prepare_root(&self, root: &Cid) -> Result<PinRoot, WriteError> {
-        if let Some(stand_in) = IdentityPlaceholder::of(root) {
+        if let Some(stand_in) = IdentityCidPlaceholder::of(root) {
             for written in Box::pin(self.node.put_many_once(vec![stand_in.block])).await {
                 written?;
             }
@@ -32,7 +32,7 @@ impl PinSet {
         for pin in pins.iter_mut().filter(|pin| pin.root.is_placeholder()) {
             let root = pin.root.dag_node();
             let block = Box::pin(self.node.get(root.multihash, Consistency::Local)).await?.value;
-            if let Some(cid) = block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)) {
+            if let Some(cid) = block.and_then(|block| IdentityCidPlaceholder::identity_cid(&block, root.codec)) {
                 pin.cid = cid;
             }
         }

@@ -7,7 +7,8 @@ use async_trait::async_trait;
 use blockraft_catalog::ClusterVersion;
 use blockraft_catalog::{DagCommand, DagLinks, DagNodeId, DagOutcome, PinId};
 use blockraft_node_core::keeper::{
-    ClockHost, FillOutcome, KeeperCatalog, KeeperError, KeeperReplica, PinKeeperHost, expire_pins, lead, report_clock,
+    KeeperCatalog, PinExpiryHost, PinKeeperError, PinKeeperHost, PinKeeperReplica, PinStepsOutcome, expire_pins, lead,
+    report_clock,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -34,15 +35,15 @@ pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
     if reader.await_version(ClusterVersion::NEWEST).await.is_err() {
         return;
     }
-    let Some(clock) = shared.upgrade().map(|shared| Arc::new(KeeperHost::of(&shared))) else { return };
+    let Some(clock) = shared.upgrade().map(|shared| Arc::new(NodePinKeeperHost::of(&shared))) else { return };
     let mut roles = runtime::task_roles(roles);
     let terms = async {
         while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
-            let Some(host) = shared.upgrade().map(|shared| KeeperHost::of(&shared)) else { return };
+            let Some(host) = shared.upgrade().map(|shared| NodePinKeeperHost::of(&shared)) else { return };
             tokio::select! {
                 biased;
                 _ = roles.wait_for(|status| status.role != Role::Leader) => {}
-                () = expire_pins(Arc::<KeeperHost>::clone(&clock)) => {}
+                () = expire_pins(Arc::<NodePinKeeperHost>::clone(&clock)) => {}
                 () = lead(Arc::new(host)) => {}
             }
         }
@@ -50,12 +51,12 @@ pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
     tokio::select! {
         biased;
         () = writer.closed() => {}
-        () = report_clock(Arc::<KeeperHost>::clone(&clock)) => {}
+        () = report_clock(Arc::<NodePinKeeperHost>::clone(&clock)) => {}
         () = terms => {}
     }
 }
 
-pub(crate) struct KeeperHost {
+pub(crate) struct NodePinKeeperHost {
     /// Weak, since a node stops with its last handle.
     shared: Weak<NodeState>,
     id: NodeId,
@@ -63,36 +64,36 @@ pub(crate) struct KeeperHost {
     fetch_cleaner: Mutex<FetchCleaner>,
 }
 
-impl KeeperHost {
+impl NodePinKeeperHost {
     pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
         let id = shared.identity.node;
         let reader = shared.reader.clone();
         Self { shared: Arc::downgrade(shared), id, reader, fetch_cleaner: Mutex::new(FetchCleaner::new()) }
     }
 
-    fn node(&self) -> Result<Node, KeeperError> {
-        self.shared.upgrade().map(|shared| Node { shared }).ok_or_else(|| KeeperError::new(WriteError::Stopping))
+    fn node(&self) -> Result<Node, PinKeeperError> {
+        self.shared.upgrade().map(|shared| Node { shared }).ok_or_else(|| PinKeeperError::new(WriteError::Stopping))
     }
 }
 
 #[async_trait]
-impl PinKeeperHost for KeeperHost {
+impl PinKeeperHost for NodePinKeeperHost {
     async fn sleep(&self, time: Duration) {
         sleep(runtime::keeper_wait(time)).await;
     }
 
-    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError> {
-        Ok(self.node()?.dag_command(command).await.map_err(KeeperError::new)?.0)
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, PinKeeperError> {
+        Ok(self.node()?.dag_command(command).await.map_err(PinKeeperError::new)?.0)
     }
 
-    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
+    async fn fill(&self, pin: PinId) -> Result<PinStepsOutcome, PinKeeperError> {
         match self.node()?.advance_pin(pin, WORK_SLICE).await {
-            Ok(PinProgress::Complete { .. }) => Ok(FillOutcome::Complete),
-            Ok(PinProgress::GoesOn { .. }) => Ok(FillOutcome::Partial),
-            Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(FillOutcome::Lacks),
-            Err(PinError::Gone { .. }) => Ok(FillOutcome::Gone),
-            Err(error) if error.is_unfit() => Ok(FillOutcome::Unfit),
-            Err(error) => Err(KeeperError::new(error)),
+            Ok(PinProgress::Complete { .. }) => Ok(PinStepsOutcome::Complete),
+            Ok(PinProgress::GoesOn { .. }) => Ok(PinStepsOutcome::Partial),
+            Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(PinStepsOutcome::Lacks),
+            Err(PinError::Gone { .. }) => Ok(PinStepsOutcome::Gone),
+            Err(error) if error.is_unfit() => Ok(PinStepsOutcome::Unfit),
+            Err(error) => Err(PinKeeperError::new(error)),
         }
     }
 
@@ -103,7 +104,7 @@ impl PinKeeperHost for KeeperHost {
 }
 
 #[async_trait]
-impl ClockHost for KeeperHost {
+impl PinExpiryHost for NodePinKeeperHost {
     fn id(&self) -> NodeId {
         self.id
     }
@@ -120,8 +121,8 @@ impl ClockHost for KeeperHost {
         runtime::keeper_wait(CLOCK_JUMP_HOLD)
     }
 
-    async fn expire(&self, id: PinId, command: DagCommand) -> Result<DagOutcome, KeeperError> {
-        let pin = self.node()?.gradual_pin(id, Consistency::Local).await.map_err(KeeperError::new)?.value;
+    async fn expire(&self, id: PinId, command: DagCommand) -> Result<DagOutcome, PinKeeperError> {
+        let pin = self.node()?.gradual_pin(id, Consistency::Local).await.map_err(PinKeeperError::new)?.value;
         let Some(pin) = pin else { return Ok(DagOutcome::PinAbsent) };
         let record = RequestRecord::begin(RequestLog::Audit, None, || "pin/expire".to_owned());
         let owner = pin.owner.as_ref().map(|owner| format!("owner:{owner}"));
@@ -137,26 +138,26 @@ impl ClockHost for KeeperHost {
 }
 
 #[async_trait]
-impl KeeperReplica for KeeperHost {
+impl PinKeeperReplica for NodePinKeeperHost {
     fn rows(&self) -> &KeeperCatalog {
         &self.reader.rows
     }
 
     fn now(&self) -> Duration {
-        KeeperReplica::now(&self.reader)
+        PinKeeperReplica::now(&self.reader)
     }
 
     async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         self.reader.run_offloaded(work).await;
     }
 
-    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError> {
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, PinKeeperError> {
         self.reader.read_links(dag_node).await
     }
 }
 
 #[async_trait]
-impl KeeperReplica for BlockReader {
+impl PinKeeperReplica for BlockReader {
     fn rows(&self) -> &KeeperCatalog {
         &self.rows
     }
@@ -173,10 +174,10 @@ impl KeeperReplica for BlockReader {
         let _caller_notices = done.await;
     }
 
-    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, KeeperError> {
+    async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, PinKeeperError> {
         match self.links_in_block(dag_node).await {
             Err(error) if error.is_unfit() => Ok(DagLinks::default()),
-            links => links.map_err(KeeperError::new),
+            links => links.map_err(PinKeeperError::new),
         }
     }
 }

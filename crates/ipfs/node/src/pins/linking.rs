@@ -1,6 +1,6 @@
 //! Reads the links of a block for the catalog.
 
-use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityCidPlaceholder;
 use blockraft_catalog::{DagLinks, DagNodeId};
 use blockraft_files::dag::links::{LinksLimits, links, stored};
 
@@ -8,7 +8,7 @@ use crate::pins::dag::PinError;
 
 /// The stored blocks that a block links to, also through identity CIDs.
 pub(crate) fn links_of(dag_node: DagNodeId, bytes: &[u8]) -> Result<DagLinks, PinError> {
-    let dag_node = DagNodeId { codec: IdentityPlaceholder::unmarked(dag_node.codec), ..dag_node };
+    let dag_node = DagNodeId { codec: IdentityCidPlaceholder::unmarked(dag_node.codec), ..dag_node };
     let limits = LinksLimits::WIDE;
     let found = links(dag_node.codec, bytes, limits).and_then(|cids| stored(cids, limits));
     let found = found.map_err(|source| PinError::Links { dag_node, source: Box::new(source) })?;

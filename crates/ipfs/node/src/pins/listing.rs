@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, DagNodeId, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError,
-    Table,
+    CatalogReader, DagNodeId, GradualPin, Owner, PinCursor, PinId, PinMode, PinPage, PinRoot, ReadRowError, Table,
+    UnpinNameFilter, ValueAtLogPosition,
 };
 use blockraft_node_core::member::consistency::Consistency;
 
@@ -36,7 +36,7 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn of(&self, root: &Cid) -> Result<Vec<PinInfo>, ReadError> {
-        let mut pins = self.pins_named(PinRoot::for_cid(root), PinNames::All).await?.value;
+        let mut pins = self.pins_named(PinRoot::for_cid(root), UnpinNameFilter::All).await?.value;
         self.restore_cids(&mut pins).await?;
         Ok(pins)
     }
@@ -48,7 +48,7 @@ impl PinSet {
         let look = move |rows: &CatalogReader<_>| {
             let mut pins = Vec::new();
             for root in roots {
-                pins.extend(pins_of(rows, owner.as_ref(), PinRoot::any(root), &PinNames::All)?.value);
+                pins.extend(pins_of(rows, owner.as_ref(), PinRoot::any(root), &UnpinNameFilter::All)?.value);
             }
             Ok(pins)
         };
@@ -67,10 +67,11 @@ impl PinSet {
         consistency: Consistency,
     ) -> Result<ReadResponse<PinPage<PinInfo, Multihash>>, ReadError> {
         let look = move |rows: &CatalogReader<_>| {
-            let AsOf { position, value: PinPage { items, next } } = rows.pins_by_root(after, LIST_LIMIT_MAX)?;
+            let ValueAtLogPosition { position, value: PinPage { items, next } } =
+                rows.pins_by_root(after, LIST_LIMIT_MAX)?;
             let mut items: Vec<PinInfo> = items.into_iter().filter_map(PinInfo::listed).collect();
             items.sort_by_key(|pin| (pin.root.dag_node(), pin.id));
-            Ok(AsOf { position, value: PinPage { items, next } })
+            Ok(ValueAtLogPosition { position, value: PinPage { items, next } })
         };
         let mut page = self.node.shared.reader.look_up(consistency, look).await?;
         page.value.items.retain(|pin| self.sees(pin));
@@ -108,7 +109,7 @@ impl PinSet {
         limit: usize,
     ) -> Result<ReadResponse<CoveringPinsPage>, ReadError> {
         let look = move |rows: &CatalogReader<_>| {
-            let AsOf { position, value: cover } = rows.cover(&multihash, after, limit)?;
+            let ValueAtLogPosition { position, value: cover } = rows.cover(&multihash, after, limit)?;
             let immediate = |(codec, mode)| PinInfo::immediate(DagNodeId { multihash, codec }, mode);
             let mut pins: Vec<PinInfo> = cover.immediate.into_iter().map(immediate).collect();
             for pin in cover.gradual {
@@ -117,7 +118,10 @@ impl PinSet {
                     alike.into_iter().find(|(_, found)| found.root_with_cid_version() == pin.root_with_cid_version());
                 pins.extend(found.and_then(PinInfo::gradual));
             }
-            Ok(AsOf { position, value: CoveringPinsPage { pins, untraced: cover.untraced, next: cover.next } })
+            Ok(ValueAtLogPosition {
+                position,
+                value: CoveringPinsPage { pins, untraced: cover.untraced, next: cover.next },
+            })
         };
         let mut page = self.node.shared.reader.look_up(Consistency::Linearizable, look).await?;
         if self.owner.is_some() {
@@ -157,7 +161,7 @@ impl PinSet {
     pub(crate) async fn pins_named(
         &self,
         root: PinRoot,
-        names: PinNames,
+        names: UnpinNameFilter,
     ) -> Result<ReadResponse<Vec<PinInfo>>, ReadError> {
         let owner = self.owner.clone();
         self.node
@@ -172,16 +176,16 @@ fn pins_of<T: Table>(
     rows: &CatalogReader<T>,
     owner: Option<&Owner>,
     root: PinRoot,
-    names: &PinNames,
-) -> Result<AsOf<Vec<PinInfo>>, RowError> {
+    names: &UnpinNameFilter,
+) -> Result<ValueAtLogPosition<Vec<PinInfo>>, ReadRowError> {
     let multihash = root.dag_node().multihash;
-    let AsOf { position, value: block_refs } = rows.block_refs(&multihash)?;
+    let ValueAtLogPosition { position, value: block_refs } = rows.block_refs(&multihash)?;
     let immediate = |(codec, mode)| PinInfo::immediate(DagNodeId { multihash, codec }, mode);
     let mut pins: Vec<PinInfo> =
         block_refs.filter(|_| owner.is_none()).unwrap_or_default().pins.into_iter().map(immediate).collect();
     let mut after = None::<GradualPin>;
     loop {
-        let page = if let PinNames::Only(name) = names {
+        let page = if let UnpinNameFilter::Only(name) = names {
             let [direct, recursive] = [PinMode::Direct, PinMode::Recursive]
                 .map(|mode| rows.find_pins_of(owner, &root.dag_node(), mode, name));
             [direct?.value, recursive?.value].concat()
@@ -191,12 +195,12 @@ fn pins_of<T: Table>(
             rows.pins_of_root(&multihash, after.as_ref(), LIST_LIMIT_MAX)?.value
         };
         after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map(|(_, pin)| pin.clone());
-        let info = if matches!(names, PinNames::Only(_)) { PinInfo::by_name } else { PinInfo::gradual };
+        let info = if matches!(names, UnpinNameFilter::Only(_)) { PinInfo::by_name } else { PinInfo::gradual };
         pins.extend(page.into_iter().filter_map(info));
         if after.is_none() {
             pins.retain(|pin| pin.root.matches(&root) && names.contains(&pin.name));
             pins.sort_by_key(|pin| pin.id);
-            return Ok(AsOf { position, value: pins });
+            return Ok(ValueAtLogPosition { position, value: pins });
         }
     }
 }

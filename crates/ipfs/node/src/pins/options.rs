@@ -3,9 +3,9 @@
 use core::fmt::Display;
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
-use blockraft_protocol::client::dag::{PinExtent, PinNote};
-use blockraft_protocol::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
+use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinRoot, PinSelection, UnpinModeFilter, UnpinNameFilter};
+use blockraft_protocol::client::dag::{PinExtent, PinMetadataEntry};
+use blockraft_protocol::client::{PinOptions, UnpinExtentFilter, UnpinNames, UnpinOptions};
 
 use crate::pins::dag::PinError;
 
@@ -17,9 +17,9 @@ pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, Pin
     Ok(request)
 }
 
-pub(crate) fn notes_of(meta: &[PinNote]) -> Result<Notes, PinError> {
+pub(crate) fn notes_of(meta: &[PinMetadataEntry]) -> Result<Notes, PinError> {
     let mut notes = BTreeMap::new();
-    for PinNote { key, value } in meta {
+    for PinMetadataEntry { key, value } in meta {
         if key == PIN_REQUEST_NOTE {
             return Err(invalid(format_args!("the key {PIN_REQUEST_NOTE} is reserved; use another")));
         }
@@ -30,16 +30,16 @@ pub(crate) fn notes_of(meta: &[PinNote]) -> Result<Notes, PinError> {
 
 pub(crate) fn selection(root: PinRoot, options: &UnpinOptions) -> Result<PinSelection, PinError> {
     let modes = match options.extents {
-        UnpinExtents::Widest => PinModes::Widest,
-        UnpinExtents::Only(extent) => PinModes::Only(mode_of(extent)),
-        UnpinExtents::Both => PinModes::Both,
-        UnpinExtents::DirectUnlessRecursive => PinModes::DirectUnlessRecursive,
+        UnpinExtentFilter::Widest => UnpinModeFilter::Widest,
+        UnpinExtentFilter::Only(extent) => UnpinModeFilter::Only(mode_of(extent)),
+        UnpinExtentFilter::Both => UnpinModeFilter::Both,
+        UnpinExtentFilter::DirectUnlessRecursive => UnpinModeFilter::DirectUnlessRecursive,
         other => return Err(invalid(format_args!("this release doesn't support the pin types {other:?}"))),
     };
     let names = match &options.names {
-        UnpinNames::All => PinNames::All,
-        UnpinNames::Named => PinNames::Named,
-        UnpinNames::Only(name) => PinNames::Only(label(name)?),
+        UnpinNames::All => UnpinNameFilter::All,
+        UnpinNames::Named => UnpinNameFilter::Named,
+        UnpinNames::Only(name) => UnpinNameFilter::Only(label(name)?),
         other => return Err(invalid(format_args!("this release doesn't support the name filter {other:?}"))),
     };
     let scope = |root: PinRoot| if options.is_exact { root } else { PinRoot::any(root.dag_node()) };

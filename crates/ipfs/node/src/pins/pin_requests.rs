@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    DagNodeId, DagOutcome, Label, MissingPart, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
+    DagNodeId, DagOutcome, Label, MissingDagNodePart, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand,
 };
 use blockraft_input::size::human;
 use blockraft_node_core::member::consistency::Consistency;
@@ -172,7 +172,7 @@ impl PinSet {
         // Blocks that have arrived aren't listed as missing, and the pin can acquire them. Links are read from present
         // blocks, and may lead to more blocks.
         let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
-        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingPart::Links) {
+        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingDagNodePart::Links) {
             return Ok(PinState::Pinning);
         }
         Ok(PinState::Lacks(missing.into_iter().map(|missing| missing.dag_node).collect()))

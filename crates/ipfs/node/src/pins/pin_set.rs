@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{MissingPart, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
-use blockraft_files::{PinTarget, inlines_links};
+use blockraft_catalog::{MissingDagNodePart, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_files::{PinningBackend, inlines_links};
 use blockraft_protocol::client::dag::PinExtent;
 use blockraft_protocol::client::owner::OWNERS_MAX;
 use blockraft_protocol::client::{OwnerRemovalOutcome, PinOptions, PinOutcome, UnpinOptions};
@@ -23,7 +23,7 @@ use crate::read_response::{ReadResponse, Written};
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
 ///
-/// Each change takes effect once across a change of leader. The set is a [`PinTarget`] for [`blockraft_files::keep`].
+/// Each change takes effect once across a change of leader. The set is a [`PinningBackend`] for [`blockraft_files::keep`].
 ///
 /// # Examples
 /// ```
@@ -96,8 +96,9 @@ impl PinSet {
         let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + WORK_SLICE).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
         // If GC has removed an identity placeholder, the next attempt stores it again.
-        missing
-            .retain(|missing| missing.lack == MissingPart::Block && !PinRoot::any(missing.dag_node).is_placeholder());
+        missing.retain(|missing| {
+            missing.lack == MissingDagNodePart::Block && !PinRoot::any(missing.dag_node).is_placeholder()
+        });
         // If no block is absent, the last ones have arrived in the meantime.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
@@ -185,7 +186,7 @@ impl PinSet {
 }
 
 #[async_trait]
-impl PinTarget for PinSet {
+impl PinningBackend for PinSet {
     type Import = ScopedImport;
     type Options = PinOptions;
     type Error = PinError;

@@ -14,7 +14,7 @@ use tracing::warn;
 use crate::gc::scoped_import::ScopedImport;
 use crate::pins::attempt::refusal;
 use crate::pins::dag::PinError;
-use crate::pins::keeper::KeeperHost;
+use crate::pins::keeper::NodePinKeeperHost;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_request::{PinRequest, PinRequestError};
 use crate::pins::pin_set::PinSet;
@@ -64,7 +64,7 @@ impl PinSet {
     /// Removes the pins that a complete pin replaces, without waiting for the leader to do so.
     pub async fn settle(&self, pin: &PinInfo) {
         if let Some((old, new)) = pin.notes.replaced_pin().zip(pin.id).filter(|_| pin.is_complete) {
-            let host = KeeperHost::of(&self.node.shared);
+            let host = NodePinKeeperHost::of(&self.node.shared);
             let _left_to_the_leader = timeout(SETTLE_TIMEOUT, finish_replacement(&host, old, new)).await;
         }
     }
@@ -84,7 +84,7 @@ impl PinSet {
         id: PinId,
         old: PinInfo,
         pin_request: &'a PinRequest,
-    ) -> BoxFuture<'a, Result<PendingReplacement, PinRequestError>> {
+    ) -> BoxFuture<'a, Result<PendingPinReplacement, PinRequestError>> {
         Box::pin(async move {
             let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
             let new = self.open_pin_request(pin_request, Some(id)).await?;
@@ -102,14 +102,14 @@ impl PinSet {
                     }
                 }
             }
-            Ok(PendingReplacement { new, is_fetched, import })
+            Ok(PendingPinReplacement { new, is_fetched, import })
         })
     }
 
     async fn end_replacement(
         &self,
         old: PinId,
-        begun: &PendingReplacement,
+        begun: &PendingPinReplacement,
     ) -> Result<(), Box<dyn core::error::Error + Send + Sync>> {
         if !begun.is_fetched {
             match self.hold_present(begun.new).await {
@@ -117,7 +117,7 @@ impl PinSet {
                 Err(PinError::OverQuota) => return Ok(()),
                 held => held?,
             }
-            finish_replacement(&KeeperHost::of(&self.node.shared), old, begun.new).await?;
+            finish_replacement(&NodePinKeeperHost::of(&self.node.shared), old, begun.new).await?;
         }
         Ok(())
     }
@@ -140,7 +140,7 @@ fn is_same_pin(pin_request: &PinRequest, old: &PinInfo) -> bool {
 }
 
 /// A replacement whose new pin is open.
-struct PendingReplacement {
+struct PendingPinReplacement {
     new: PinId,
     is_fetched: bool,
     import: ScopedImport,

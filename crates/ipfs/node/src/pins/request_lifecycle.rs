@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, MissingPart, PinId, PinRoot, RequestCommand};
+use blockraft_catalog::{Label, MissingDagNodePart, PinId, PinRoot, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use futures::future::BoxFuture;
@@ -69,7 +69,7 @@ impl PinSet {
     pub async fn defect(&self, pin: PinId) -> Option<PinError> {
         let look = async {
             let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
-            for missing in missing.into_iter().filter(|missing| missing.lack == MissingPart::Links) {
+            for missing in missing.into_iter().filter(|missing| missing.lack == MissingDagNodePart::Links) {
                 let _index = self.node.shared.link_reads.acquire().await.ok()?;
                 if let Err(error) = self.node.shared.reader.links_in_block(missing.dag_node).await {
                     return Some(error).filter(PinError::is_unfit);

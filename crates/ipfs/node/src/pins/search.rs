@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{CatalogReader, PinId, PinListPosition, PinNames, PinPage, PinQuery, PinRoot};
+use blockraft_catalog::{CatalogReader, PinId, PinListPosition, PinPage, PinQuery, PinRoot, UnpinNameFilter};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
@@ -70,7 +70,8 @@ impl PinSet {
         let mut pins = Vec::new();
         let limit = limit.max(1);
         if let Some((cid, listed)) = &by_root {
-            let of_root = self.pins_named(PinRoot::any(PinRoot::for_cid(cid).dag_node()), PinNames::All).await?.value;
+            let of_root =
+                self.pins_named(PinRoot::any(PinRoot::for_cid(cid).dag_node()), UnpinNameFilter::All).await?.value;
             let unmatched = of_root.into_iter().rev().filter(|pin| !query.takes_name(pin.ordered_name()));
             pins.extend(unmatched.skip(*listed).take(limit));
             self.restore_cids(&mut pins).await?;

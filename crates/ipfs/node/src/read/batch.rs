@@ -6,7 +6,7 @@
 use core::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
-use blockraft_catalog::AsOf;
+use blockraft_catalog::ValueAtLogPosition;
 use blockraft_node_core::member::batch_read_machine::{BatchReadMachine, BatchReadStep};
 use blockraft_node_core::member::consistency::Consistency;
 use futures::future::{BoxFuture, join_all};
@@ -146,7 +146,7 @@ impl ReadBatch {
     /// # Errors
     /// As [`read`](Self::read).
     pub async fn finish(self) -> Result<ReadResponse<Vec<bool>>, ReadError> {
-        self.end(PresencePurpose::Read).await
+        self.end(PresenceCheckPurpose::Read).await
     }
 
     /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now. A
@@ -155,10 +155,10 @@ impl ReadBatch {
     /// # Errors
     /// As [`read`](Self::read).
     pub async fn finish_put(self) -> Result<ReadResponse<Vec<bool>>, ReadError> {
-        self.end(PresencePurpose::Put).await
+        self.end(PresenceCheckPurpose::Put).await
     }
 
-    async fn end(self, purpose: PresencePurpose) -> Result<ReadResponse<Vec<bool>>, ReadError> {
+    async fn end(self, purpose: PresenceCheckPurpose) -> Result<ReadResponse<Vec<bool>>, ReadError> {
         let Self { reader, names, consistency, mut machine, any_gone } = self;
         if any_gone.into_inner() {
             machine.lack();
@@ -168,11 +168,11 @@ impl ReadBatch {
             trace!("batch_looked_up_again");
         }
         follow(&reader, &names, (&mut machine, step)).await?;
-        let seen = AsOf { position: machine.position(), value: machine.rows().to_vec() };
+        let seen = ValueAtLogPosition { position: machine.position(), value: machine.rows().to_vec() };
         let deadline = reader.deadline();
         let seen = match purpose {
-            PresencePurpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
-            PresencePurpose::Put => reader.put_again(&names, seen, deadline).await?,
+            PresenceCheckPurpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
+            PresenceCheckPurpose::Put => reader.put_again(&names, seen, deadline).await?,
         };
         Ok(reader.response(seen.position, seen.value.iter().map(Option::is_some).collect()))
     }
@@ -180,7 +180,7 @@ impl ReadBatch {
 
 /// Why a client asks for the presence of blocks.
 #[derive(Clone, Copy, Debug)]
-enum PresencePurpose {
+enum PresenceCheckPurpose {
     Read,
     Put,
 }

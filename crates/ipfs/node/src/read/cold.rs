@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
 use blockraft_catalog::tiering::{PackRecord, TierLocation};
-use blockraft_node_core::tiering::{ColdError, PackSource, ReadAttempt};
+use blockraft_node_core::tiering::{PackReadCachePolicy, PackSource, TieringError};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -139,7 +139,7 @@ impl BlockReader {
     }
 
     /// The block from its pack; `None` if the bucket makes no progress at `end` or later.
-    async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, ColdError>> {
+    async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, TieringError>> {
         let read = Box::pin(blockraft_node_core::tiering::read(self, &self.rows, &self.bucket.gauge, name));
         self.cache.while_moving(end, self.limits.request_timeout, read).await
     }
@@ -151,10 +151,10 @@ impl PackSource for BlockReader {
         &self,
         pack: &PackRecord,
         range: Range<u64>,
-        attempt: ReadAttempt,
-    ) -> Result<Option<Bytes>, ColdError> {
-        let prefix = &self.bucket.prefix(&self.rows.tier()?.value.ok_or(ColdError::Outdated)?).await?;
-        if attempt == ReadAttempt::Again {
+        attempt: PackReadCachePolicy,
+    ) -> Result<Option<Bytes>, TieringError> {
+        let prefix = &self.bucket.prefix(&self.rows.tier()?.value.ok_or(TieringError::Outdated)?).await?;
+        if attempt == PackReadCachePolicy::Again {
             return self.cache.read_anew(prefix, pack, range).await;
         }
         let (bytes, is_hit) = self.cache.read(prefix, pack, range).await?;
@@ -166,8 +166,8 @@ impl PackSource for BlockReader {
         self.verifier.verify(vec![(name, bytes)]).await?.pop()?.ok()
     }
 
-    async fn catch_up(&self) -> Result<(), ColdError> {
-        self.apply_read_index(self.deadline()).await.map_err(|error| ColdError::Cluster(error.to_string()))
+    async fn catch_up(&self) -> Result<(), TieringError> {
+        self.apply_read_index(self.deadline()).await.map_err(|error| TieringError::Cluster(error.to_string()))
     }
 }
 

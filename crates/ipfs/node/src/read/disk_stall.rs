@@ -15,12 +15,12 @@ use crate::read::read_error::{DISK_STALLED, ReadError};
 
 /// Tracks whether this node's disks are stalled, in which case reads give up.
 #[derive(Clone, Debug)]
-pub(crate) struct DiskStall {
+pub(crate) struct DiskStallDetector {
     driver: NodeDriver,
     refuses_reads: Arc<AtomicBool>,
 }
 
-impl DiskStall {
+impl DiskStallDetector {
     pub(crate) fn new(driver: NodeDriver) -> Self {
         Self { driver, refuses_reads: Arc::default() }
     }

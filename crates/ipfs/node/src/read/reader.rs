@@ -10,14 +10,14 @@ use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
 use blockraft_catalog::tiering::TierLocation;
 use blockraft_catalog::{
-    AsOf, BlockRecord, CatalogReader, DagCompleteness, DagNodeId, MissingDagNode, PinId, PinPage, RowError, RowPage,
-    Table,
+    BlockRecord, BlockRowPage, CatalogReader, DagCompleteness, DagNodeId, MissingDagNode, PinId, PinPage, ReadRowError,
+    Table, ValueAtLogPosition,
 };
 use blockraft_node_core::member::config::NodeLimits;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::{MonotonicTime, ReadFreshness};
-use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::read_machine::{FoundBlock, ReadMachine, ReadScope, ReadStep, ReplicaView};
+use blockraft_node_core::member::inline_pending::PendingInlineBlocks;
+use blockraft_node_core::member::read_machine::{BlockReadScope, FoundBlock, ReadMachine, ReadStep, ReplicaView};
 use blockraft_node_core::member::write_machine::LocalCopyState;
 use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_peers::{ReadIndexFailure, ReadIndexRequester, RemovalFence};
@@ -30,7 +30,7 @@ use tracing::trace;
 use crate::driver::NodeDriver;
 use crate::gc::policy::GcState;
 use crate::peers::cluster_clock::ClusterClock;
-use crate::read::disk_stall::DiskStall;
+use crate::read::disk_stall::DiskStallDetector;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::read_response::{BlockCount, ListPage, ReadResponse};
@@ -45,7 +45,7 @@ use crate::write::verifier::HashVerifier;
 /// Blocks to be renewed, and the caller that waits. The response is the log index of the renewal, or `None` after a
 /// failure.
 #[derive(Debug)]
-pub(crate) struct RenewalRequest {
+pub(crate) struct BlockRenewalRequest {
     pub(crate) names: Vec<Multihash>,
     pub(crate) requester: oneshot::Sender<Option<LogIndex>>,
 }
@@ -57,18 +57,18 @@ pub(crate) struct BlockReader {
     pub(crate) driver: NodeDriver,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) blocks: Arc<dyn BlockStore>,
-    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) inline: Arc<PendingInlineBlocks>,
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) cache: Arc<BucketReadCache>,
     pub(crate) verifier: HashVerifier,
     pub(crate) waiting: Arc<PayloadWaiters>,
     pub(crate) rounds: mpsc::Sender<ReadIndexRequester>,
     pub(crate) removal_fence: Arc<RemovalFence>,
-    pub(crate) renewals: mpsc::Sender<RenewalRequest>,
+    pub(crate) renewals: mpsc::Sender<BlockRenewalRequest>,
     pub(crate) gc: Arc<GcState>,
     pub(crate) scrub: watch::Sender<ScrubState>,
     pub(crate) freshness: Arc<ReadFreshness>,
-    pub(crate) disk_stall: DiskStall,
+    pub(crate) disk_stall: DiskStallDetector,
     /// The clock by which the times in `freshness` are measured.
     pub(crate) uptime: Uptime,
     pub(crate) clock: Arc<ClusterClock>,
@@ -87,9 +87,9 @@ impl BlockReader {
         multihash: Multihash,
         consistency: Consistency,
     ) -> Result<ReadResponse<Option<Block>>, ReadError> {
-        let machine = ReadMachine::new(multihash, consistency, ReadScope::Bytes);
+        let machine = ReadMachine::new(multihash, consistency, BlockReadScope::Bytes);
         let seen = self.follow(machine).await?;
-        let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
+        let ValueAtLogPosition { position, value } = self.protected_one(multihash, consistency, seen).await?;
         Ok(self.response(position, value.and_then(|found| found.block)))
     }
 
@@ -99,9 +99,9 @@ impl BlockReader {
         multihash: Multihash,
         consistency: Consistency,
     ) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
-        let machine = ReadMachine::new(multihash, consistency, ReadScope::Row);
+        let machine = ReadMachine::new(multihash, consistency, BlockReadScope::Row);
         let seen = self.follow(machine).await?;
-        let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
+        let ValueAtLogPosition { position, value } = self.protected_one(multihash, consistency, seen).await?;
         Ok(self.response(position, value.map(|found| found.row)))
     }
 
@@ -123,7 +123,7 @@ impl BlockReader {
         &self,
         multihashes: &[Multihash],
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
+    ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadError> {
         if multihashes.len() <= LOOKED_UP_HERE_MAX {
             return self.rows.visible_many(multihashes).map_err(storage);
         }
@@ -139,9 +139,9 @@ impl BlockReader {
         &self,
         multihashes: &[Multihash],
         consistency: Consistency,
-        seen: AsOf<Vec<Option<BlockRecord>>>,
+        seen: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
+    ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadError> {
         if consistency == Consistency::Local {
             return Ok(seen);
         }
@@ -153,9 +153,9 @@ impl BlockReader {
     pub(crate) async fn put_again(
         &self,
         multihashes: &[Multihash],
-        seen: AsOf<Vec<Option<BlockRecord>>>,
+        seen: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
+    ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadError> {
         // Before the cluster's first GC by age, no block has an age.
         let old_through = self.rows.collects_since().map(|_| self.gc.old_through());
         let is_old = |row: &BlockRecord| old_through.is_some_and(|old| row.created.index <= old);
@@ -175,10 +175,10 @@ impl BlockReader {
     async fn renewed(
         &self,
         multihashes: &[Multihash],
-        seen: AsOf<Vec<Option<BlockRecord>>>,
+        seen: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
         deadline: Instant,
         is_old: impl Fn(&BlockRecord) -> bool,
-    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
+    ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadError> {
         let found = multihashes.iter().zip(&seen.value);
         let old = found.filter(|(_, row)| row.as_ref().is_some_and(&is_old));
         let old: Vec<Multihash> = old.map(|(multihash, _)| *multihash).collect();
@@ -191,7 +191,7 @@ impl BlockReader {
             return Ok(seen);
         }
         let (requester, renewed) = oneshot::channel();
-        self.renewals.send(RenewalRequest { names, requester }).await.map_err(|_| ReadError::Stopping)?;
+        self.renewals.send(BlockRenewalRequest { names, requester }).await.map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, renewed).await {
             Ok(Ok(Some(index))) => self.apply_through(index, deadline).await?,
             Ok(Err(_)) => return Err(ReadError::Stopping),
@@ -207,16 +207,17 @@ impl BlockReader {
         &self,
         multihash: Multihash,
         consistency: Consistency,
-        seen: AsOf<Option<FoundBlock>>,
-    ) -> Result<AsOf<Option<FoundBlock>>, ReadError> {
-        let AsOf { position, value: Some(found) } = seen else { return Ok(seen) };
+        seen: ValueAtLogPosition<Option<FoundBlock>>,
+    ) -> Result<ValueAtLogPosition<Option<FoundBlock>>, ReadError> {
+        let ValueAtLogPosition { position, value: Some(found) } = seen else { return Ok(seen) };
         if !self.rows.predates_import(&found.row) {
-            return Ok(AsOf { position, value: Some(found) });
+            return Ok(ValueAtLogPosition { position, value: Some(found) });
         }
-        let row = AsOf { position, value: vec![Some(found.row)] };
-        let AsOf { position, value } = self.protected(&[multihash], consistency, row, self.deadline()).await?;
+        let row = ValueAtLogPosition { position, value: vec![Some(found.row)] };
+        let ValueAtLogPosition { position, value } =
+            self.protected(&[multihash], consistency, row, self.deadline()).await?;
         let row = value.first().copied().flatten();
-        Ok(AsOf { position, value: row.map(|row| FoundBlock { row, ..found }) })
+        Ok(ValueAtLogPosition { position, value: row.map(|row| FoundBlock { row, ..found }) })
     }
 
     /// A page of the listing. See [`Node::list`](crate::Node::list).
@@ -245,7 +246,7 @@ impl BlockReader {
             self.come_up_to(consistency, deadline).await?;
             loop {
                 let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
-                let AsOf { position, value: (completeness, found) } = reached;
+                let ValueAtLogPosition { position, value: (completeness, found) } = reached;
                 // An open import relies on every block that isn't reported as missing.
                 if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
                     return Ok(self.response(position, completeness));
@@ -265,7 +266,7 @@ impl BlockReader {
         after: Option<Multihash>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<AsOf<RowPage>, ReadError> {
+    ) -> Result<ValueAtLogPosition<BlockRowPage>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         self.scan(deadline, move |rows| rows.collectable(after, limit)).await
@@ -275,18 +276,18 @@ impl BlockReader {
     pub(crate) async fn look_up<V: Send + 'static>(
         &self,
         consistency: Consistency,
-        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<AsOf<V>, RowError> + Send + 'static,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<ValueAtLogPosition<V>, ReadRowError> + Send + 'static,
     ) -> Result<ReadResponse<V>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
-        let AsOf { position, value } = self.scan(deadline, read).await?;
+        let ValueAtLogPosition { position, value } = self.scan(deadline, read).await?;
         Ok(self.response(position, value))
     }
 
     /// Reads many records of this replica on another thread, since the runtime's thread may send the heartbeats.
     pub(crate) async fn read_aside<V: Send + 'static>(
         &self,
-        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<V, RowError> + Send + 'static,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<V, ReadRowError> + Send + 'static,
     ) -> Result<V, ReadError> {
         self.scan(self.deadline(), read).await
     }
@@ -327,8 +328,8 @@ impl BlockReader {
         }
         let deadline = self.deadline();
         self.apply_read_index(deadline).await?;
-        let AsOf { position, value } = self.look(multihash)?;
-        let seen = AsOf { position, value: vec![value] };
+        let ValueAtLogPosition { position, value } = self.look(multihash)?;
+        let seen = ValueAtLogPosition { position, value: vec![value] };
         let seen = self.put_again(&[multihash], seen, deadline).await?;
         Ok(seen.value.first().copied().flatten().map(|_| {
             self.freshness.returned(seen.position);
@@ -374,7 +375,7 @@ impl BlockReader {
             // The copy was evicted.
             Ok(Ok(Lookup::Absent)) if whole == LocalCopyState::Pending => LocalCopyState::Doubtful,
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
-                if let Ok(AsOf { value: Some(BlockRecord { length, .. }), .. }) = rows.visible(&name) {
+                if let Ok(ValueAtLogPosition { value: Some(BlockRecord { length, .. }), .. }) = rows.visible(&name) {
                     // A stopped driver refuses the put as well.
                     let _ = driver.gate(ExchangeInput::Repair { name, length }.into());
                 }
@@ -385,7 +386,10 @@ impl BlockReader {
     }
 
     /// Drives the read machine until it returns a result.
-    fn follow(&self, mut machine: ReadMachine) -> BoxFuture<'_, Result<AsOf<Option<FoundBlock>>, ReadError>> {
+    fn follow(
+        &self,
+        mut machine: ReadMachine,
+    ) -> BoxFuture<'_, Result<ValueAtLogPosition<Option<FoundBlock>>, ReadError>> {
         Box::pin(async move {
             let mut deadline = self.deadline();
             let multihash = machine.multihash();
@@ -488,7 +492,7 @@ impl BlockReader {
     async fn scan<T: Send + 'static>(
         &self,
         deadline: Instant,
-        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<T, RowError> + Send + 'static,
+        read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, ReadError> {
         let place = self.scan_permit(deadline).await?;
         let (sender, mut result) = oneshot::channel();
@@ -525,7 +529,7 @@ impl BlockReader {
         }
     }
 
-    pub(crate) fn look(&self, multihash: Multihash) -> Result<AsOf<Option<BlockRecord>>, ReadError> {
+    pub(crate) fn look(&self, multihash: Multihash) -> Result<ValueAtLogPosition<Option<BlockRecord>>, ReadError> {
         self.rows.visible(&multihash).map_err(storage)
     }
 
@@ -545,7 +549,7 @@ impl BlockReader {
     }
 }
 
-pub(crate) fn storage(error: RowError) -> ReadError {
+pub(crate) fn storage(error: ReadRowError) -> ReadError {
     ReadError::Storage { what: error.to_string() }
 }
 

@@ -13,11 +13,11 @@ use tracing::warn;
 
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubPass;
-use crate::scrub::copies::{CheckDepth, CopyChecker, first_batch, hash_cost};
-use crate::scrub::state::{CopyVerdict, ScrubState, now};
+use crate::scrub::copies::{BlockCopyChecker, CopyCheckDepth, first_batch, hash_cost};
+use crate::scrub::state::{BlockCopyHealth, ScrubState, now};
 
 /// Runs until the node stops.
-pub(crate) async fn scrub(copies: Arc<CopyChecker>) {
+pub(crate) async fn scrub(copies: Arc<BlockCopyChecker>) {
     tokio::select! {
         biased;
         () = repeat(|| forget_healed(&copies)) => {}
@@ -45,14 +45,14 @@ async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F)
 ///
 /// The search reads no intact block, so the policy's rate doesn't apply. Its lookups are in key order, and other tasks
 /// run while the next page of the catalog is read.
-async fn search(copies: &CopyChecker) -> Result<(), ReadError> {
+async fn search(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     until(copies, |state| !state.has_searched()).await;
     let mut after = None;
     let mut missing = 0_usize;
     copies.reader.scrub.send_modify(|state| after = state.begin_search());
     loop {
         let page = copies.reader.read_aside(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
-        let bad = copies.check(&page.rows, CheckDepth::Presence).await?;
+        let bad = copies.check(&page.rows, CopyCheckDepth::Presence).await?;
         let before = missing;
         missing += bad.len();
         // Warns whenever the number has doubled: a lost disk has thousands of pages.
@@ -69,7 +69,7 @@ async fn search(copies: &CopyChecker) -> Result<(), ReadError> {
 }
 
 /// Takes a step of the pass, or waits a while for a pass.
-async fn walk(copies: &CopyChecker) -> Result<(), ReadError> {
+async fn walk(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     until(copies, ScrubState::has_searched).await;
     let mut changes = copies.reader.scrub.subscribe();
     let mut pass = None;
@@ -84,10 +84,10 @@ async fn walk(copies: &CopyChecker) -> Result<(), ReadError> {
     Ok(())
 }
 
-async fn step(copies: &CopyChecker, pass: ScrubPass) -> Result<(), ReadError> {
+async fn step(copies: &BlockCopyChecker, pass: ScrubPass) -> Result<(), ReadError> {
     let page = copies.reader.read_aside(move |rows| rows.list(pass.after, STEP_BLOCKS_MAX)).await?.value;
     let (batch, rest) = first_batch(&page.rows);
-    let bad = copies.check(batch, CheckDepth::Hash).await?;
+    let bad = copies.check(batch, CopyCheckDepth::Hash).await?;
     if !bad.is_empty() {
         warn!(blocks = bad.len(), "blocks_without_copy");
     }
@@ -99,7 +99,7 @@ async fn step(copies: &CopyChecker, pass: ScrubPass) -> Result<(), ReadError> {
 }
 
 /// Queues bad copies for repair, and waits while the queue is full.
-async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
+async fn queue(copies: &BlockCopyChecker, bad: Vec<Multihash>) {
     for name in bad {
         until(copies, ScrubState::has_capacity).await;
         copies.reader.scrub.send_modify(|state| state.found(name));
@@ -107,7 +107,7 @@ async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
 }
 
 /// Makes the first repair attempt for each queued block.
-async fn repair_queued(copies: &CopyChecker) {
+async fn repair_queued(copies: &BlockCopyChecker) {
     let mut changes = copies.reader.scrub.subscribe();
     let mut begun = BTreeSet::new();
     let mut repairs = FuturesUnordered::new();
@@ -133,14 +133,14 @@ async fn repair_queued(copies: &CopyChecker) {
 }
 
 /// Asks for the unrepairable blocks again: a peer may have come back.
-async fn retry(copies: &CopyChecker) -> Result<(), ReadError> {
+async fn retry(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     if !copies.has_sources() {
         return Ok(());
     }
     let mut repairs = stream::iter(names).map(|name| copies.repair(name)).buffer_unordered(RETRIES_MAX);
     while let Some(verdict) = repairs.next().await {
-        if verdict? == CopyVerdict::Bad {
+        if verdict? == BlockCopyHealth::Bad {
             sleep(RETRY_PAUSE).await;
         }
     }
@@ -148,15 +148,15 @@ async fn retry(copies: &CopyChecker) -> Result<(), ReadError> {
 }
 
 /// Takes blocks off the list that were deleted or put again, without waiting for their retry.
-async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
+async fn forget_healed(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     let rows = copies.reader.rows_of(&names, copies.reader.deadline()).await?.value;
-    let stored = copies.probe(names.clone(), CheckDepth::Presence).await?;
+    let stored = copies.probe(names.clone(), CopyCheckDepth::Presence).await?;
     for ((name, row), is_stored) in names.into_iter().zip(rows).zip(stored) {
         if row.is_none() || is_stored {
             match copies.check_copy(name).await? {
-                CopyVerdict::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
-                verdict @ (CopyVerdict::Whole | CopyVerdict::Deleted) => {
+                BlockCopyHealth::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
+                verdict @ (BlockCopyHealth::Whole | BlockCopyHealth::Deleted) => {
                     copies.reader.scrub.send_modify(|state| state.settle(name, verdict));
                 }
             }
@@ -166,20 +166,20 @@ async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
 }
 
 /// Waits until there are unrepairable blocks, and returns them after a pause.
-async fn unrepairable(copies: &CopyChecker) -> Vec<Multihash> {
+async fn unrepairable(copies: &BlockCopyChecker) -> Vec<Multihash> {
     until(copies, |state| !state.kept.unrepairable.is_empty()).await;
     sleep(POLL_INTERVAL).await;
     copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
 }
 
 /// Sleeps for the time that `bytes` take at the policy's rate, or until the rate changes.
-async fn pace(copies: &CopyChecker, bytes: u64) {
+async fn pace(copies: &BlockCopyChecker, bytes: u64) {
     let rate = copies.reader.scrub.borrow().policy.bytes_per_second;
     let rest = Duration::from_micros(bytes.saturating_mul(1_000_000) / rate);
     let _changed = timeout(rest, until(copies, |state| state.policy.bytes_per_second != rate)).await;
 }
 
-async fn until(copies: &CopyChecker, holds: impl FnMut(&ScrubState) -> bool) {
+async fn until(copies: &BlockCopyChecker, holds: impl FnMut(&ScrubState) -> bool) {
     // `copies` owns a sender, so the channel is open.
     drop(copies.reader.scrub.subscribe().wait_for(holds).await);
 }

@@ -25,7 +25,7 @@ pub struct ScrubCheckpoint {
 /// A scrub pass in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScrubPass {
-    pub(crate) kind: PassKind,
+    pub(crate) kind: ScrubPassKind,
     /// In seconds since 1970; 0 before the first step.
     pub(crate) begun: u64,
     pub(crate) checked: u64,
@@ -33,7 +33,7 @@ pub(crate) struct ScrubPass {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PassKind {
+pub(crate) enum ScrubPassKind {
     /// A pass that runs because of known damage, regardless of the policy.
     Urgent,
     /// A scheduled pass. It is suspended while the policy has no period.
@@ -41,7 +41,7 @@ pub(crate) enum PassKind {
 }
 
 impl ScrubPass {
-    pub(crate) const fn new(kind: PassKind) -> Self {
+    pub(crate) const fn new(kind: ScrubPassKind) -> Self {
         Self { kind, begun: 0, checked: 0, after: None }
     }
 }
@@ -49,7 +49,7 @@ impl ScrubPass {
 impl ScrubCheckpoint {
     /// Notes that the block store may have damaged blocks: a scrub that resumes from here begins a pass at once.
     pub const fn note_damage(&mut self) {
-        self.pass = Some(ScrubPass::new(PassKind::Urgent));
+        self.pass = Some(ScrubPass::new(ScrubPassKind::Urgent));
     }
 
     /// Notes the damage that the block store reports at a start, in any wording that distinguishes different damage.
@@ -70,8 +70,8 @@ impl ScrubCheckpoint {
         let mut lines = vec![VERSION.to_owned()];
         if let Some(ScrubPass { kind, begun, checked, after }) = self.pass {
             let kind = match kind {
-                PassKind::Urgent => "urgent",
-                PassKind::Periodic => "periodic",
+                ScrubPassKind::Urgent => "urgent",
+                ScrubPassKind::Periodic => "periodic",
             };
             lines.push(format!("pass {kind} {begun} {checked}"));
             lines.extend(after.map(|name| format!("after {name}")));
@@ -105,8 +105,8 @@ impl ScrubCheckpoint {
                 ["after", _] if was_searching => {}
                 ["pass", kind, begun, checked] => {
                     let kind = match kind {
-                        "urgent" => PassKind::Urgent,
-                        "periodic" => PassKind::Periodic,
+                        "urgent" => ScrubPassKind::Urgent,
+                        "periodic" => ScrubPassKind::Periodic,
                         _ => return None,
                     };
                     let begun = begun.parse().ok()?;

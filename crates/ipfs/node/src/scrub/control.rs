@@ -9,8 +9,8 @@ use futures::{FutureExt, stream};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
-use crate::scrub::copies::{CheckDepth, first_batch, hash_cost};
-use crate::scrub::state::{CopyVerdict, now};
+use crate::scrub::copies::{CopyCheckDepth, first_batch, hash_cost};
+use crate::scrub::state::{BlockCopyHealth, now};
 
 /// A pass on request.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ impl ScrubRun {
         let mut bytes = 0;
         while !rest.is_empty() && bytes < STEP_BYTES {
             let (batch, behind) = first_batch(rest);
-            checks.push(async move { copies.check(batch, CheckDepth::Hash).await.map(|bad| (batch.len(), bad)) });
+            checks.push(async move { copies.check(batch, CopyCheckDepth::Hash).await.map(|bad| (batch.len(), bad)) });
             bytes += batch.iter().map(|(_, row)| hash_cost(row)).sum::<u64>();
             rest = behind;
         }
@@ -92,9 +92,9 @@ impl ScrubRun {
         let mut step = ScrubStep { checked: checked as u64, ..ScrubStep::default() };
         while let Some((name, verdict)) = repairs.next().await {
             match verdict? {
-                CopyVerdict::Whole => step.repaired += 1,
-                CopyVerdict::Bad => step.unrepairable.push(name),
-                CopyVerdict::Deleted => {}
+                BlockCopyHealth::Whole => step.repaired += 1,
+                BlockCopyHealth::Bad => step.unrepairable.push(name),
+                BlockCopyHealth::Deleted => {}
             }
         }
         step.unrepairable.sort_unstable();

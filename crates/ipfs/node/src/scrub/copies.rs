@@ -14,10 +14,10 @@ use tracing::warn;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
 use crate::scrub::packs::PackCheck;
-use crate::scrub::state::CopyVerdict;
+use crate::scrub::state::BlockCopyHealth;
 
 #[derive(Debug)]
-pub(crate) struct CopyChecker {
+pub(crate) struct BlockCopyChecker {
     pub(crate) reader: BlockReader,
     pub(crate) packs: PackCheck,
     repairs: Semaphore,
@@ -25,7 +25,7 @@ pub(crate) struct CopyChecker {
 
 /// How closely a copy is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CheckDepth {
+pub(crate) enum CopyCheckDepth {
     Presence,
     Hash,
 }
@@ -48,51 +48,55 @@ pub(crate) fn first_batch(rows: &RecordBatch) -> (&RecordBatch, &RecordBatch) {
 
 type RecordBatch = [(Multihash, BlockRecord)];
 
-impl CopyChecker {
+impl BlockCopyChecker {
     pub(crate) fn new(reader: BlockReader) -> Self {
         Self { reader, packs: PackCheck::default(), repairs: Semaphore::new(REPAIRS_MAX) }
     }
 
     /// Checks a batch, and returns the names of the bad copies.
-    pub(crate) async fn check(&self, batch: &RecordBatch, depth: CheckDepth) -> Result<Vec<Multihash>, ReadError> {
+    pub(crate) async fn check(&self, batch: &RecordBatch, depth: CopyCheckDepth) -> Result<Vec<Multihash>, ReadError> {
         let state = &self.reader.scrub;
         let passed = match self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await {
             // One unreadable copy fails the whole batch.
-            Err(ReadError::Storage { .. }) if depth == CheckDepth::Hash => vec![false; batch.len()],
+            Err(ReadError::Storage { .. }) if depth == CopyCheckDepth::Hash => vec![false; batch.len()],
             passed => passed?,
         };
         let mut bad = Vec::new();
         for (&(name, _), has_passed) in batch.iter().zip(passed) {
-            if !has_passed && self.check_copy(name).await? == CopyVerdict::Bad {
+            if !has_passed && self.check_copy(name).await? == BlockCopyHealth::Bad {
                 bad.push(name);
             }
         }
-        if depth == CheckDepth::Hash {
+        if depth == CopyCheckDepth::Hash {
             state.send_modify(|state| state.checked += batch.len() as u64);
         }
         Ok(bad)
     }
 
     /// Asks the bucket and the peers for a copy that was found bad, and notes the result.
-    pub(crate) async fn repair(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
+    pub(crate) async fn repair(&self, name: Multihash) -> Result<BlockCopyHealth, ReadError> {
         let verdict = self.fetch(name).await;
         if !matches!(verdict, Err(ReadError::Stopping)) {
-            self.reader.scrub.send_modify(|state| state.settle(name, *verdict.as_ref().unwrap_or(&CopyVerdict::Bad)));
+            self.reader
+                .scrub
+                .send_modify(|state| state.settle(name, *verdict.as_ref().unwrap_or(&BlockCopyHealth::Bad)));
         }
         verdict
     }
 
-    async fn fetch(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
+    async fn fetch(&self, name: Multihash) -> Result<BlockCopyHealth, ReadError> {
         let _permit = self.repairs.acquire().await.map_err(|_| ReadError::Stopping)?;
         let verdict = self.check_copy(name).await?;
-        if verdict == CopyVerdict::Bad && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await {
+        if verdict == BlockCopyHealth::Bad
+            && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await
+        {
             return self.check_copy(name).await;
         }
-        if verdict != CopyVerdict::Bad || !self.has_peers() {
+        if verdict != BlockCopyHealth::Bad || !self.has_peers() {
             return Ok(verdict);
         }
         // A repair writes only to the block store, so a block that is deleted from here on stays deleted.
-        let Some(row) = self.reader.look(name)?.value else { return Ok(CopyVerdict::Deleted) };
+        let Some(row) = self.reader.look(name)?.value else { return Ok(BlockCopyHealth::Deleted) };
         match self.reader.repair(name, row.length, Instant::now() + REPAIR_TIMEOUT).await {
             Err(ReadError::Stopping) => Err(ReadError::Stopping),
             Ok(()) | Err(_) => self.check_copy(name).await,
@@ -109,13 +113,13 @@ impl CopyChecker {
     }
 
     /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.
-    pub(crate) async fn check_copy(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
+    pub(crate) async fn check_copy(&self, name: Multihash) -> Result<BlockCopyHealth, ReadError> {
         let inline = &self.reader.inline;
         let is_whole = inline.holds(&name) || self.is_whole(name).await? || inline.holds(&name);
         Ok(match self.reader.look(name)?.value {
-            None => CopyVerdict::Deleted,
-            Some(_) if is_whole => CopyVerdict::Whole,
-            Some(_) => CopyVerdict::Bad,
+            None => BlockCopyHealth::Deleted,
+            Some(_) if is_whole => BlockCopyHealth::Whole,
+            Some(_) => BlockCopyHealth::Bad,
         })
     }
 
@@ -124,12 +128,12 @@ impl CopyChecker {
     /// An error of the store makes a copy bad only if the error repeats after the store has read another copy, as with
     /// a bad sector. A timeout never does.
     async fn is_whole(&self, name: Multihash) -> Result<bool, ReadError> {
-        if let Ok(passed) = self.read(vec![name], CheckDepth::Hash).await? {
+        if let Ok(passed) = self.read(vec![name], CopyCheckDepth::Hash).await? {
             return Ok(passed == [true]);
         }
         sleep(REREAD_PAUSE).await;
         let store_works = self.reads_another(name).await?;
-        match self.read(vec![name], CheckDepth::Hash).await? {
+        match self.read(vec![name], CopyCheckDepth::Hash).await? {
             Ok(passed) => Ok(passed == [true]),
             Err(error) if store_works => {
                 warn!(block = %name, error = &error as &dyn Error, "scrub_read_failed");
@@ -142,7 +146,8 @@ impl CopyChecker {
     async fn reads_another(&self, name: Multihash) -> Result<bool, ReadError> {
         let rows = self.reader.read_aside(|rows| rows.list(None, CONTROLS_MAX)).await?.value.rows;
         for (other, _) in rows {
-            if other != name && self.read(vec![other], CheckDepth::Hash).await?.is_ok_and(|passed| passed == [true]) {
+            if other != name && self.read(vec![other], CopyCheckDepth::Hash).await?.is_ok_and(|passed| passed == [true])
+            {
                 return Ok(true);
             }
         }
@@ -150,22 +155,26 @@ impl CopyChecker {
     }
 
     /// Whether each copy passes.
-    pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: CheckDepth) -> Result<Vec<bool>, ReadError> {
+    pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: CopyCheckDepth) -> Result<Vec<bool>, ReadError> {
         self.read(names, depth).await?.map_err(|error| storage(&error))
     }
 
     /// The store's result, if it arrives in time. A disk-backed store reads and hashes on its own threads. A block in
     /// an intact pack needs no copy.
-    async fn read(&self, names: Vec<Multihash>, depth: CheckDepth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
+    async fn read(
+        &self,
+        names: Vec<Multihash>,
+        depth: CopyCheckDepth,
+    ) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
         let blocks = &self.reader.blocks;
         let read = async move {
             // `None` for an absent copy.
             let is_whole = |copy: &Lookup| (*copy != Lookup::Absent).then_some(*copy != Lookup::Damaged);
             let copies: Vec<_> = match depth {
-                CheckDepth::Presence => {
+                CopyCheckDepth::Presence => {
                     blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect()
                 }
-                CheckDepth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
+                CopyCheckDepth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
             };
             let absent = names.into_iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(name, _)| name);
             let mut cold = self.reader.are_cold(absent.collect()).await.into_iter();

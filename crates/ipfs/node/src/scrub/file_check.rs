@@ -7,7 +7,7 @@ use async_trait::async_trait;
 /// Detects files that were deleted while open. Their store keeps reading and writing, but loses all of that data at the
 /// next start.
 #[async_trait]
-pub trait FileCheck: Debug + Send + Sync + 'static {
+pub trait DeletedFileCheck: Debug + Send + Sync + 'static {
     /// Checks the files now, and repairs what it can. Each requested scrub begins with this call, and may cancel it.
     ///
     /// # Errors

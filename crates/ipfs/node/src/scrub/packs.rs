@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, PackRecord};
-use blockraft_node_core::tiering::{ColdError, PackSource, pack_key};
+use blockraft_catalog::tiering::{CommandPosition, PackRecord, TieringChange, TieringCommand};
+use blockraft_node_core::tiering::{PackSource, TieringError, pack_key};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::timeout_at;
@@ -75,8 +75,8 @@ impl PackCheck {
     }
 }
 
-async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: PackRecord) -> Result<(), ColdError> {
-    let tier = reader.rows.tier()?.value.ok_or(ColdError::Outdated)?;
+async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: PackRecord) -> Result<(), TieringError> {
+    let tier = reader.rows.tier()?.value.ok_or(TieringError::Outdated)?;
     if reader.bucket.prefix(&tier).await?.has(&pack).await? {
         return Ok(());
     }
@@ -84,7 +84,7 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
     reader.catch_up().await?;
     if reader.rows.pack(pack.id)?.value.is_some_and(|now| now.live.blocks > 0 && !now.is_damaged) {
         warn!(key = format!("{}/{}", reader.bucket.prefix_name(&tier), pack_key(&pack)), "pack_missing");
-        commit(writer, reader, ColdCommand { tier: tier.id, change: ColdChange::MarkDamaged(pack.id) }).await?;
+        commit(writer, reader, TieringCommand { tier: tier.id, change: TieringChange::MarkDamaged(pack.id) }).await?;
     }
     Ok(())
 }

@@ -11,8 +11,8 @@ use blockraft_protocol::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::runtime;
-use crate::scrub::checkpoint::{PassKind, ScrubCheckpoint, ScrubPass};
-use crate::scrub::file_check::FileCheck;
+use crate::scrub::checkpoint::{ScrubCheckpoint, ScrubPass, ScrubPassKind};
+use crate::scrub::file_check::DeletedFileCheck;
 
 /// How often and how fast a node hashes its blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct ScrubStatus {
 
 /// The state of a block's copy at this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CopyVerdict {
+pub(crate) enum BlockCopyHealth {
     Whole,
     Bad,
     Deleted,
@@ -77,7 +77,7 @@ pub(crate) struct ScrubState {
     pub(crate) log_lacks: Option<Vec<Multihash>>,
     /// The unrepairable blocks that this process has found beyond the list; `None` if they exceed [`COMPARED_MAX`].
     unlisted: Option<BTreeSet<Multihash>>,
-    pub(crate) files: Option<Arc<dyn FileCheck>>,
+    pub(crate) files: Option<Arc<dyn DeletedFileCheck>>,
     pub(crate) checked: u64,
     damaged: u64,
     repaired: u64,
@@ -205,7 +205,7 @@ impl ScrubState {
     /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
     pub(crate) fn resume(&mut self, earlier: ScrubCheckpoint) {
         let kept = &mut self.kept;
-        kept.pass = kept.pass.filter(|pass| pass.kind != PassKind::Periodic).or(earlier.pass);
+        kept.pass = kept.pass.filter(|pass| pass.kind != ScrubPassKind::Periodic).or(earlier.pass);
         kept.last = kept.last.or(earlier.last);
         kept.reported = earlier.reported;
         kept.has_overflowed |= earlier.has_overflowed;
@@ -221,7 +221,7 @@ impl ScrubState {
     pub(crate) fn pass(&mut self, now: u64) -> Option<ScrubPass> {
         let kept = &mut self.kept;
         let period = self.policy.period;
-        let is_urgent = |pass: &ScrubPass| pass.kind != PassKind::Periodic;
+        let is_urgent = |pass: &ScrubPass| pass.kind != ScrubPassKind::Periodic;
         // A last pass in the future means that the clock was wrong.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
         // If a full list has space again, repairs may be working again. An urgent pass may take days, so it postpones
@@ -233,7 +233,7 @@ impl ScrubState {
             kept.note_damage();
             self.is_search_due = true;
         } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {
-            kept.pass = Some(ScrubPass::new(PassKind::Periodic));
+            kept.pass = Some(ScrubPass::new(ScrubPassKind::Periodic));
         }
         kept.pass.filter(|pass| is_urgent(pass) || period.is_some())
     }
@@ -285,24 +285,24 @@ impl ScrubState {
     }
 
     /// Notes the state of a copy after a repair.
-    pub(crate) fn settle(&mut self, name: Multihash, verdict: CopyVerdict) {
+    pub(crate) fn settle(&mut self, name: Multihash, verdict: BlockCopyHealth) {
         let kept = &mut self.kept;
-        if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != CopyVerdict::Bad) {
+        if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != BlockCopyHealth::Bad) {
             unlisted.remove(&name);
         }
-        if !kept.queued.remove(&name) && (verdict == CopyVerdict::Bad || !kept.unrepairable.remove(&name)) {
+        if !kept.queued.remove(&name) && (verdict == BlockCopyHealth::Bad || !kept.unrepairable.remove(&name)) {
             return;
         }
         match verdict {
-            CopyVerdict::Whole => self.repaired += 1,
-            CopyVerdict::Deleted => {}
-            CopyVerdict::Bad if kept.unrepairable.len() < LISTED_MAX => {
+            BlockCopyHealth::Whole => self.repaired += 1,
+            BlockCopyHealth::Deleted => {}
+            BlockCopyHealth::Bad if kept.unrepairable.len() < LISTED_MAX => {
                 if self.repair_warnings.allows(now()) {
                     warn!(block = %name, "block_unrepairable");
                 }
                 kept.unrepairable.insert(name);
             }
-            CopyVerdict::Bad => {
+            BlockCopyHealth::Bad => {
                 kept.has_overflowed = true;
                 if let Some(unlisted) = &mut self.unlisted {
                     unlisted.insert(name);

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::parts::Parts;
-use crate::scrub::checkpoint::{PassKind, ScrubCheckpoint, ScrubPass};
-use crate::scrub::state::{COMPARED_MAX, CopyVerdict, LISTED_MAX, ScrubPolicy, ScrubState, WarningLimit};
+use crate::scrub::checkpoint::{ScrubCheckpoint, ScrubPass, ScrubPassKind};
+use crate::scrub::state::{BlockCopyHealth, COMPARED_MAX, LISTED_MAX, ScrubPolicy, ScrubState, WarningLimit};
 use crate::start::start;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -54,8 +54,10 @@ async fn cluster_over(
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids().map(|id| (id, incarnation))));
         let tick = config.driver.tick.as_millis().try_into().expect("short");
-        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick)).repair_ticks_max /=
-            10;
+        config
+            .exchange
+            .insert(blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(tick))
+            .repair_ticks_max /= 10;
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
         let blocks = Arc::new(MemoryStore::new());
@@ -227,7 +229,7 @@ fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
         state.is_repairing_log = false;
         for name in numbers.map(name) {
             state.found(name);
-            state.settle(name, CopyVerdict::Bad);
+            state.settle(name, BlockCopyHealth::Bad);
         }
         state
     };
@@ -243,7 +245,7 @@ fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
     assert_eq!(digest(&losing(&mut (0..count).rev().chain(0..count))), expected);
     let mut one_more = losing(&mut (0..=count));
     assert_ne!(digest(&one_more), expected);
-    one_more.settle(name(count), CopyVerdict::Whole);
+    one_more.settle(name(count), BlockCopyHealth::Whole);
     assert_eq!(digest(&one_more), expected);
     assert_eq!(digest(&losing(&mut (0..=COMPARED_MAX))), None);
 }
@@ -285,11 +287,11 @@ fn blocks_beyond_the_list_get_another_pass_once_a_repair_works() {
     state.is_search_due = false;
     for name in (0..=LISTED_MAX).map(name) {
         state.found(name);
-        state.settle(name, CopyVerdict::Bad);
+        state.settle(name, BlockCopyHealth::Bad);
     }
     assert_eq!((state.status().unrepairable, state.pass(1)), (LISTED_MAX, None));
-    state.settle(name(0), CopyVerdict::Whole);
-    assert_eq!((state.pass(1), state.is_search_due), (Some(ScrubPass::new(PassKind::Urgent)), true));
+    state.settle(name(0), BlockCopyHealth::Whole);
+    assert_eq!((state.pass(1), state.is_search_due), (Some(ScrubPass::new(ScrubPassKind::Urgent)), true));
 }
 
 #[test]
@@ -299,13 +301,13 @@ fn blocks_beyond_the_list_wait_for_an_urgent_pass_only_until_the_list_is_empty()
     state.kept.note_damage();
     for name in (0..=LISTED_MAX).map(name) {
         state.found(name);
-        state.settle(name, CopyVerdict::Bad);
+        state.settle(name, BlockCopyHealth::Bad);
     }
     for name in (0..LISTED_MAX).map(name) {
-        assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(PassKind::Urgent)), true));
-        state.settle(name, CopyVerdict::Whole);
+        assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(ScrubPassKind::Urgent)), true));
+        state.settle(name, BlockCopyHealth::Whole);
     }
-    assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(PassKind::Urgent)), false));
+    assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(ScrubPassKind::Urgent)), false));
     assert!(!state.kept.has_overflowed);
 }
 
@@ -325,14 +327,17 @@ fn an_interrupted_search_continues_unless_another_is_due() {
 fn a_search_saved_by_an_earlier_release_becomes_a_full_pass() {
     let text = format!("blockraft scrub 1\npass presence 3 4\nafter {}", name(1));
     let file = format!("{text}\n{:08x}\n", crc32c::crc32c(text.as_bytes()));
-    assert_eq!(ScrubCheckpoint::decode(file.as_bytes()).expect("intact").pass, Some(ScrubPass::new(PassKind::Urgent)));
+    assert_eq!(
+        ScrubCheckpoint::decode(file.as_bytes()).expect("intact").pass,
+        Some(ScrubPass::new(ScrubPassKind::Urgent))
+    );
 }
 
 #[test]
 fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
     let name = |byte| Multihash::wrap(HashCode::Sha2_256, &[byte; 32]).expect("a digest");
     let checkpoint = ScrubCheckpoint {
-        pass: Some(ScrubPass { kind: PassKind::Urgent, begun: 3, checked: 4, after: Some(name(1)) }),
+        pass: Some(ScrubPass { kind: ScrubPassKind::Urgent, begun: 3, checked: 4, after: Some(name(1)) }),
         last: Some((1, 2)),
         queued: [name(2)].into(),
         unrepairable: [name(3)].into(),

@@ -17,9 +17,9 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame;
-use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, HighWaterReply, NodeMessage};
+use blockraft_types::frames::node::{self, ChangeMembersRequest, ChangeMembersResult, HighWaterReply, NodeMessage};
 use blockraft_types::{
-    BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
+    BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteRequestId, Term,
 };
 use tokio::time::timeout;
 
@@ -171,7 +171,7 @@ async fn parts_that_belong_together_start_again() {
 #[tokio::test(crate = "virtual_time")]
 async fn bounds_that_contradict_each_other_are_refused() {
     let mut config = single_node_config(1, 1);
-    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::PayloadExchangeConfig::for_ticks_of(10);
     exchange.grace_ticks = 1;
     config.exchange = Some(exchange);
     let refused = Kept::nothing().start(config).await;
@@ -230,8 +230,8 @@ async fn a_change_of_members_beyond_the_limit_is_not_begun() {
 
     let other = network.endpoint(Peer { node: two, incarnation, boot: BootNonce(7) });
     other.set_peer(NodeId(1), Some(network.address()));
-    let ticket = RemoteTicket { incarnation, boot: BootNonce(7), counter: 1 };
-    let question = ChangeMembers { group: GroupId(0), ticket, change: MembershipChange::Revert };
+    let ticket = RemoteRequestId { incarnation, boot: BootNonce(7), counter: 1 };
+    let question = ChangeMembersRequest { group: GroupId(0), ticket, change: MembershipChange::Revert };
     let question = node::encode(&NodeMessage::ChangeMembers(question)).expect("it is short");
     let reply = async {
         loop {

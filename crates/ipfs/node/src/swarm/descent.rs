@@ -15,7 +15,7 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::charge_error::ChargeError;
+use crate::charge_error::QuotaChargeError;
 use crate::pins::linking::links_of;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch, failed, usual};
 use crate::swarm::traits::FetchedBlock;
@@ -164,8 +164,8 @@ impl RunningFetch<'_> {
             };
             let written = match written {
                 Ok(written) => written,
-                Err(ChargeError::Stopping) => return Err(FetchOutcome::Interrupted),
-                Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
+                Err(QuotaChargeError::Stopping) => return Err(FetchOutcome::Interrupted),
+                Err(error @ (QuotaChargeError::Read(_) | QuotaChargeError::Write(_) | QuotaChargeError::Contended)) => {
                     self.note_cluster_failure(&error).await;
                     unpaid = blocks;
                     continue;

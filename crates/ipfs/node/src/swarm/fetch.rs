@@ -8,14 +8,14 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{DagNodeId, MissingPart, PinId, PinRoot};
+use blockraft_catalog::{DagNodeId, MissingDagNodePart, PinId, PinRoot};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::dag::PinExtent;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::account::QuotaAccount;
-use crate::charge_error::ChargeError;
+use crate::charge_error::QuotaChargeError;
 use crate::node::Node;
 use crate::pins::dag::PinError;
 use crate::pins::gradual_pins::PinProgress;
@@ -74,7 +74,7 @@ impl<'a> RunningFetch<'a> {
         let account = match (found.owner, &job.payer) {
             (Some(owner), _) => Some(QuotaAccount::of_owner(node, owner)),
             (None, Some((name, usage))) => {
-                let ended = || failed(&ChargeError::Ended);
+                let ended = || failed(&QuotaChargeError::Ended);
                 let name: TokenName = name.parse().map_err(|_| ended())?;
                 let token = node.reference(name.token_label(), Consistency::Local).await?.value;
                 let token = token.and_then(|token| Token::from_target(&token.target).ok());
@@ -104,8 +104,11 @@ impl<'a> RunningFetch<'a> {
             Ok(PinProgress::Complete { .. }) => return Err(FetchOutcome::Complete),
             Ok(PinProgress::GoesOn { .. }) => {}
             Err(PinError::Incomplete { missing, .. }) => {
-                let absent =
-                    missing.iter().filter(|gap| gap.lack == MissingPart::Block).map(|gap| gap.dag_node).collect();
+                let absent = missing
+                    .iter()
+                    .filter(|gap| gap.lack == MissingDagNodePart::Block)
+                    .map(|gap| gap.dag_node)
+                    .collect();
                 self.progress.lock().missing.clone_from(&absent);
                 return Ok(absent);
             }

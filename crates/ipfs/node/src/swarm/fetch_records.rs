@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
-use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, ReferenceTarget, Reserved};
+use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, ReferenceTarget, ReservedReferenceKind};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
@@ -45,7 +45,7 @@ pub(super) struct FetchNotes {
 
 /// The kinds of notes with text.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum TextNoteKind {
+pub(super) enum FetchTextNoteKind {
     Asked,
     Failure,
 }
@@ -76,8 +76,8 @@ impl UnfinishedFetch {
     /// Ends the job as failed. The reason is recorded before the job is deleted.
     pub(super) async fn fail(&self, node: &Node, pin: PinId, reason: &str, asked: &[String]) {
         let Ok(notes) = FetchNotes::read(node, pin, Consistency::Linearizable).await else { return };
-        if notes.set_lines(node, TextNoteKind::Asked, asked).await.is_ok()
-            && notes.set_lines(node, TextNoteKind::Failure, &parts(reason)).await.is_ok()
+        if notes.set_lines(node, FetchTextNoteKind::Asked, asked).await.is_ok()
+            && notes.set_lines(node, FetchTextNoteKind::Failure, &parts(reason)).await.is_ok()
             && Self::change(node, pin, Some(self), None).await.is_ok()
         {
             node.shared.swarm.counts.lock().failed += 1;
@@ -113,13 +113,13 @@ impl FetchNotes {
         self.records.keys().filter_map(|name| name.strip_prefix(ORIGIN)).map(str::to_owned).collect()
     }
 
-    pub(super) fn lines(&self, text: TextNoteKind) -> Vec<String> {
+    pub(super) fn lines(&self, text: FetchTextNoteKind) -> Vec<String> {
         let own = self.records.iter().filter(|(name, _)| name.starts_with(text.prefix()));
         own.filter_map(|(_, target)| target.record().ok()).collect()
     }
 
     /// Whether [`set_lines`](Self::set_lines) would change nothing.
-    pub(super) fn has_lines(&self, text: TextNoteKind, lines: &[String]) -> bool {
+    pub(super) fn has_lines(&self, text: FetchTextNoteKind, lines: &[String]) -> bool {
         self.lines(text).iter().eq(lines.iter().take(LINES_MAX).map(|line| beginning(line)))
     }
 
@@ -134,7 +134,7 @@ impl FetchNotes {
     pub(super) async fn set_lines(
         &self,
         node: &Node,
-        text: TextNoteKind,
+        text: FetchTextNoteKind,
         lines: &[String],
     ) -> Result<(), ReferenceError> {
         let note = |(number, line): (usize, &String)| (format!("{}{number}", text.prefix()), record(&beginning(line)));
@@ -167,7 +167,7 @@ impl FetchNotes {
     }
 }
 
-impl TextNoteKind {
+impl FetchTextNoteKind {
     const fn prefix(self) -> &'static str {
         match self {
             Self::Asked => "asked/",
@@ -199,7 +199,7 @@ pub(super) fn pin_of(name: &Label, prefix: &str) -> Option<PinId> {
 
 /// The reference with a member's counter.
 pub(super) fn beat_label(node: NodeId) -> Label {
-    label(format!("{}{}", Reserved::Fetcher.prefix(), node.0))
+    label(format!("{}{}", ReservedReferenceKind::Fetcher.prefix(), node.0))
 }
 
 pub(super) fn record(record: &impl Serialize) -> ReferenceTarget {
@@ -212,9 +212,9 @@ fn label(name: String) -> Label {
 
 pub(super) const PAGE: usize = 1_000;
 
-pub(super) const JOBS: &str = Reserved::FetchJob.prefix();
+pub(super) const JOBS: &str = ReservedReferenceKind::FetchJob.prefix();
 
-pub(super) const NOTES: &str = Reserved::FetchNote.prefix();
+pub(super) const NOTES: &str = ReservedReferenceKind::FetchNote.prefix();
 
 const ORIGIN: &str = "origin/";
 

@@ -19,7 +19,7 @@ use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::swarm::fetch_records::{FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind, UnfinishedFetch};
+use crate::swarm::fetch_records::{FetchNotes, FetchTextNoteKind, ORIGIN_BYTES_MAX, ORIGINS_MAX, UnfinishedFetch};
 use crate::token::{Token, TokenName, TokenUsage};
 
 /// The origins that a fetch tries first, and the token that pays.
@@ -164,7 +164,7 @@ impl PinSet {
         let notes = FetchNotes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
         // The earlier responses may concern other origins.
-        notes.set_lines(node, TextNoteKind::Asked, &[]).await.map_err(unwritten)?;
+        notes.set_lines(node, FetchTextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.requested.lock();
         if ordered.len() < ORDERED_MAX {
@@ -185,8 +185,8 @@ impl PinSet {
         // The replica is at least as new as at the first read.
         let notes = FetchNotes::read(&self.node, pin, Consistency::Local).await?;
         let failure =
-            Some(notes.lines(TextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
-        let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(TextNoteKind::Asked) };
+            Some(notes.lines(FetchTextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
+        let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(FetchTextNoteKind::Asked) };
         Ok((state.node.is_some() || state.failure.is_some()).then_some(state))
     }
 

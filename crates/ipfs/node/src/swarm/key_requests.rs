@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_protocol::client::KeyReport;
+use blockraft_protocol::client::IpnsKeyReport;
 use blockraft_protocol::client::swarm::PrivateKey;
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
@@ -20,17 +20,17 @@ use crate::data_plane::exchange_frame::{KEY_MARK, without_bodies};
 #[derive(Debug, Default)]
 pub(crate) struct KeyRequestRouter {
     /// The queue of the node's swarm.
-    server: Mutex<Option<mpsc::Sender<(KeyCaller, KeyRequest)>>>,
+    server: Mutex<Option<mpsc::Sender<(KeyRequestSender, KeyRequest)>>>,
     /// The open requests of this node, by peer and number.
     waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
     /// The swarm's last report.
-    report: Mutex<Option<(KeyReport, KeyProblems)>>,
+    report: Mutex<Option<(IpnsKeyReport, IpnsKeyProblems)>>,
 }
 
 /// Problems with a member's IPNS keys, other than missing keys.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-pub struct KeyProblems {
+pub struct IpnsKeyProblems {
     /// A name that several keys have.
     pub conflict: Option<String>,
     /// The IPNS name of a key whose file is damaged or unreadable.
@@ -61,7 +61,7 @@ pub enum KeyResponse {
 
 /// The member that sent a request, and the request's number.
 #[derive(Clone, Copy, Debug)]
-pub struct KeyCaller(pub(crate) NodeId, pub(crate) u64);
+pub struct KeyRequestSender(pub(crate) NodeId, pub(crate) u64);
 
 /// The frame's size limit also limits its lists.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ pub(crate) enum KeyMessage {
 
 impl KeyRequestRouter {
     /// Directs all further requests to a new queue.
-    pub(crate) fn serve(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
+    pub(crate) fn serve(&self) -> mpsc::Receiver<(KeyRequestSender, KeyRequest)> {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
         *self.server.lock() = Some(sender);
         requests
@@ -91,7 +91,7 @@ impl KeyRequestRouter {
     pub(crate) fn receive(&self, transport: &dyn Transport, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
         match decode(bytes)? {
             (number, KeyMessage::Request(request)) => match self.running_server() {
-                Some(server) => drop(server.try_send((KeyCaller(from, number), request))),
+                Some(server) => drop(server.try_send((KeyRequestSender(from, number), request))),
                 None => drop(send(transport, from, number, &KeyMessage::Response(KeyResponse::Unsupported))),
             },
             (number, KeyMessage::Response(response)) => {
@@ -104,15 +104,15 @@ impl KeyRequestRouter {
     }
 
     /// `None` until a new swarm has read its key files.
-    pub(crate) fn report(&self) -> Option<(KeyReport, KeyProblems)> {
+    pub(crate) fn report(&self) -> Option<(IpnsKeyReport, IpnsKeyProblems)> {
         self.report.lock().clone()
     }
 
-    pub(crate) fn set_report(&self, report: KeyReport, problems: KeyProblems) {
+    pub(crate) fn set_report(&self, report: IpnsKeyReport, problems: IpnsKeyProblems) {
         *self.report.lock() = Some((report, problems));
     }
 
-    pub(crate) fn running_server(&self) -> Option<mpsc::Sender<(KeyCaller, KeyRequest)>> {
+    pub(crate) fn running_server(&self) -> Option<mpsc::Sender<(KeyRequestSender, KeyRequest)>> {
         self.server.lock().clone().filter(|server| !server.is_closed())
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::pins::pin_requests::PinState;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
-use crate::swarm::fetch_records::{FetchNotes, TextNoteKind, UnfinishedFetch};
+use crate::swarm::fetch_records::{FetchNotes, FetchTextNoteKind, UnfinishedFetch};
 
 impl RunningFetch<'_> {
     /// Advances the pin during a long traversal, reports a stall, and ends the fetch on a timeout or a denied root.
@@ -85,9 +85,11 @@ impl RunningFetch<'_> {
     async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
         let Ok(notes) = FetchNotes::read(self.node, self.pin, Consistency::Local).await else { return };
         self.source.add_origins(&notes.origins());
-        if !notes.has_lines(TextNoteKind::Asked, lines) && reported.is_none_or(|then| then.elapsed() >= REPORT_PAUSE) {
+        if !notes.has_lines(FetchTextNoteKind::Asked, lines)
+            && reported.is_none_or(|then| then.elapsed() >= REPORT_PAUSE)
+        {
             *reported = Some(Instant::now());
-            let _next_report_follows = notes.set_lines(self.node, TextNoteKind::Asked, lines).await;
+            let _next_report_follows = notes.set_lines(self.node, FetchTextNoteKind::Asked, lines).await;
         }
     }
 

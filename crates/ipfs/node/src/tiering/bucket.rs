@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::tiering::{BucketTier, PackRecord};
-use blockraft_node_core::tiering::{BucketPrefix, ColdError, ColdPolicy, TieringState};
+use blockraft_node_core::tiering::{BucketPrefix, TieringError, TieringPolicy, TieringState};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_protocol::client::BucketTraffic;
 use blockraft_types::ClusterId;
@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::runtime;
-use crate::tiering::counting_store::CountingStore;
+use crate::tiering::counting_store::RequestCountingStore;
 
 /// Turns the address of a bucket into an object store, with this node's credentials.
 #[async_trait]
@@ -31,7 +31,7 @@ pub trait BucketOpener: Debug + Send + Sync + 'static {
 pub(crate) struct Bucket {
     cluster: ClusterId,
     opener: watch::Sender<Option<Arc<dyn BucketOpener>>>,
-    pub(crate) policy: Mutex<ColdPolicy>,
+    pub(crate) policy: Mutex<TieringPolicy>,
     pub(crate) gauge: Arc<TieringState>,
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
     /// Permits for the repairs that are started by failed cold reads.
@@ -47,7 +47,7 @@ pub(crate) struct Bucket {
 #[derive(Debug)]
 struct OpenedBucket {
     tier: u64,
-    prefix: Result<BucketPrefix, ColdError>,
+    prefix: Result<BucketPrefix, TieringError>,
     at: Instant,
     has_failed: Arc<AtomicBool>,
 }
@@ -78,7 +78,7 @@ impl Bucket {
     }
 
     /// The cluster's prefix in the bucket. After a failure, the bucket is opened again.
-    pub(crate) async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+    pub(crate) async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, TieringError> {
         if let Some(known) = self.known(tier.id) {
             return known;
         }
@@ -98,7 +98,11 @@ impl Bucket {
 
     /// Writes the cluster's marker to the prefix of an attachment. The `live` packs distinguish the right server from a
     /// wrong one.
-    pub(crate) async fn mark_prefix(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
+    pub(crate) async fn mark_prefix(
+        &self,
+        tier: &BucketTier,
+        live: &[PackRecord],
+    ) -> Result<BucketPrefix, TieringError> {
         let prefix = self.unchecked(tier, Arc::default()).await?;
         prefix.repair_marker(live).await.map(|()| prefix)
     }
@@ -120,7 +124,7 @@ impl Bucket {
     }
 
     /// Why the bucket couldn't be opened the last time.
-    pub(crate) fn failure(&self) -> Option<ColdError> {
+    pub(crate) fn failure(&self) -> Option<TieringError> {
         self.opened.lock().as_ref()?.prefix.clone().err()
     }
 
@@ -129,7 +133,7 @@ impl Bucket {
         self.gauge.is_nearly_full(&self.policy.lock())
     }
 
-    fn known(&self, tier: u64) -> Option<Result<BucketPrefix, ColdError>> {
+    fn known(&self, tier: u64) -> Option<Result<BucketPrefix, TieringError>> {
         let (pause, opened) = (self.policy.lock().beat * REOPEN_BEATS, self.opened.lock());
         let OpenedBucket { prefix, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
         let works = prefix.is_ok() && !has_failed.load(Ordering::Relaxed);
@@ -140,7 +144,7 @@ impl Bucket {
         let unable =
             || ObjectError::new(ErrorKind::Refused, "this node has no bucket opener: call `set_bucket_opener`");
         let opener = self.opener.borrow().clone().ok_or_else(unable)?;
-        Ok(Arc::new(CountingStore {
+        Ok(Arc::new(RequestCountingStore {
             store: opener.open(address).await?,
             traffic: Arc::clone(&self.traffic),
             has_failed,

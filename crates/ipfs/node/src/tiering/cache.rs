@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use blockraft_catalog::tiering::{CommandPosition, PackRecord};
-use blockraft_node_core::tiering::{BucketPrefix, ColdError};
+use blockraft_node_core::tiering::{BucketPrefix, TieringError};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{Shared, join_all};
@@ -33,7 +33,7 @@ pub(crate) struct BucketReadCache {
 pub(crate) type CacheClaim = Arc<FetchedBytes>;
 
 /// The bytes, and whether they came with the request of another block.
-type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdError>>>;
+type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), TieringError>>>;
 
 #[derive(Default)]
 struct CacheState {
@@ -60,7 +60,7 @@ struct RangeRequest {
     prefix: BucketPrefix,
     pack: PackRecord,
     range: Range<u64>,
-    reply: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
+    reply: oneshot::Sender<Result<(Option<Bytes>, bool), TieringError>>,
 }
 
 impl Default for BucketReadCache {
@@ -79,7 +79,7 @@ impl BucketReadCache {
         prefix: &BucketPrefix,
         pack: &PackRecord,
         range: Range<u64>,
-    ) -> Result<(Option<Bytes>, bool), ColdError> {
+    ) -> Result<(Option<Bytes>, bool), TieringError> {
         let cost = (range.end - range.start).max(RECENT_COST_MIN);
         let (claim, is_known) = {
             let mut state = self.state.lock();
@@ -94,7 +94,7 @@ impl BucketReadCache {
             }
             (claim, is_known)
         };
-        let stopping = |_| ColdError::Local("the node is stopping".into());
+        let stopping = |_| TieringError::Local("the node is stopping".into());
         let (bytes, is_shared) = FetchedBytes::clone(&claim).await.map_err(stopping)??;
         self.state.lock().remember(claim, cost);
         Ok((bytes, is_known || is_shared))
@@ -106,7 +106,7 @@ impl BucketReadCache {
         prefix: &BucketPrefix,
         pack: &PackRecord,
         range: Range<u64>,
-    ) -> Result<Option<Bytes>, ColdError> {
+    ) -> Result<Option<Bytes>, TieringError> {
         self.state.lock().claims.remove(&(pack.id, range.start));
         self.get(prefix, pack, range).await
     }
@@ -226,7 +226,7 @@ impl BucketReadCache {
         prefix: &BucketPrefix,
         pack: &PackRecord,
         range: Range<u64>,
-    ) -> Result<Option<Bytes>, ColdError> {
+    ) -> Result<Option<Bytes>, TieringError> {
         let begun = Instant::now();
         let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, IN_FLIGHT_KIB_MAX);
         let _capacity = self.budget.acquire_many(kib as u32).await;

@@ -13,13 +13,13 @@ use futures::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug)]
-pub(super) struct CountingStore {
+pub(super) struct RequestCountingStore {
     pub(super) store: Arc<dyn ObjectStore>,
     pub(super) traffic: Arc<Mutex<BucketTraffic>>,
     pub(super) has_failed: Arc<AtomicBool>,
 }
 
-impl CountingStore {
+impl RequestCountingStore {
     fn note(&self, error: &ObjectError) {
         if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::OutOfRange) {
             self.traffic.lock().failures += 1;
@@ -29,7 +29,7 @@ impl CountingStore {
 }
 
 #[async_trait]
-impl ObjectStore for CountingStore {
+impl ObjectStore for RequestCountingStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let length = bytes.len() as u64;
         self.traffic.lock().puts += 1;

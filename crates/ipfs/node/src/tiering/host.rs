@@ -7,13 +7,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
-use blockraft_catalog::tiering::{BucketTier, ColdCommand, CommandPosition};
-use blockraft_catalog::{DagCommand, DagOutcome, ReferenceChange, RowError};
+use blockraft_catalog::tiering::{BucketTier, CommandPosition, TieringCommand};
+use blockraft_catalog::{DagCommand, DagOutcome, ReadRowError, ReferenceChange};
 use blockraft_node_core::member::config::Identity;
-use blockraft_node_core::payloads::Exchange;
-use blockraft_node_core::payloads::ticket::CheckTicket;
+use blockraft_node_core::payloads::PayloadExchange;
+use blockraft_node_core::payloads::ticket::CatalogQueryId;
 use blockraft_node_core::tiering::{
-    BucketPrefix, CheckpointPart, ColdError, ColdPolicy, PackSource, TieringCatalog, TieringHost, TieringMember,
+    BucketPrefix, CheckpointPart, PackSource, TieringCatalog, TieringError, TieringHost, TieringMember, TieringPolicy,
     TieringTasks, checkpoint_parts, increment_parts,
 };
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
@@ -26,23 +26,23 @@ use tokio::time::{Instant, sleep};
 
 use crate::audit::records::AuditRecords;
 use crate::data_plane::group_gate::InputBatch;
-use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::log_holds::LogCompactionHolds;
 use crate::read::reader::BlockReader;
 use crate::runtime;
-use crate::work_tracker::WorkToken;
+use crate::work_tracker::DiskWorkGuard;
 use crate::write::writer::CommandWriter;
 
 #[derive(Debug)]
-pub(crate) struct ColdHost {
+pub(crate) struct NodeTieringHost {
     pub(crate) identity: Identity,
     pub(crate) reader: BlockReader,
     pub(crate) writer: CommandWriter,
-    pub(crate) log_holds: LogHolds,
+    pub(crate) log_holds: LogCompactionHolds,
     // Fields are dropped in order, so the token is dropped last.
-    pub(crate) work_token: WorkToken,
+    pub(crate) work_token: DiskWorkGuard,
 }
 
-impl ColdHost {
+impl NodeTieringHost {
     /// Runs until the node stops.
     pub(crate) async fn run_tiering_tasks(self) {
         let mut roles = runtime::task_roles(self.reader.driver.roles());
@@ -69,7 +69,7 @@ impl ColdHost {
         }
     }
 
-    fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+    fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         let (sender, mut parts) = mpsc::channel(1);
         let held = (self.reader.rows.clone(), self.work_token.clone());
         // The thread ends with the stream.
@@ -94,8 +94,8 @@ impl ColdHost {
     /// Calls the data plane in the consensus loop.
     async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Exchange<VouchedBlock>) -> T + Send + 'static,
-    ) -> Result<T, ColdError> {
+        call: impl FnOnce(&mut PayloadExchange<VouchedBlock>) -> T + Send + 'static,
+    ) -> Result<T, TieringError> {
         let (reply_sender, reply_receiver) = oneshot::channel();
         let call = InputBatch::Call(Box::new(move |exchange| drop(reply_sender.send(call(exchange)))));
         self.reader.driver.gate(call).map_err(of_cluster)?;
@@ -107,8 +107,8 @@ impl ColdHost {
 pub(crate) async fn commit(
     writer: &CommandWriter,
     reader: &BlockReader,
-    command: ColdCommand,
-) -> Result<Option<CommandPosition>, ColdError> {
+    command: TieringCommand,
+) -> Result<Option<CommandPosition>, TieringError> {
     // Skip the admission limit: these commands free space for the puts that may be waiting.
     let done = writer.run_without_permit(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
     reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
@@ -116,12 +116,12 @@ pub(crate) async fn commit(
 }
 
 #[async_trait]
-impl TieringHost for ColdHost {
+impl TieringHost for NodeTieringHost {
     fn rows(&self) -> &TieringCatalog {
         &self.reader.rows
     }
 
-    fn policy(&self) -> ColdPolicy {
+    fn policy(&self) -> TieringPolicy {
         *self.reader.bucket.policy.lock()
     }
 
@@ -139,17 +139,17 @@ impl TieringHost for ColdHost {
         let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
+    async fn commit(&self, command: TieringCommand) -> Result<Option<CommandPosition>, TieringError> {
         commit(&self.writer, &self.reader, command).await
     }
 
-    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+    async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, TieringError> {
         self.reader.bucket.prefix(tier).await
     }
 }
 
 #[async_trait]
-impl TieringMember for ColdHost {
+impl TieringMember for NodeTieringHost {
     fn cluster(&self) -> ClusterId {
         self.identity.cluster
     }
@@ -162,15 +162,15 @@ impl TieringMember for ColdHost {
         self.reader.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect()
     }
 
-    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+    fn has_trusted_catalog(&self) -> Result<bool, ReadRowError> {
         Ok(AuditRecords::read(self.rows())?.value.trusts(self.node()))
     }
 
-    async fn catch_up(&self) -> Result<(), ColdError> {
+    async fn catch_up(&self) -> Result<(), TieringError> {
         self.reader.catch_up().await
     }
 
-    async fn change_reference(&self, change: ReferenceChange) -> Result<(), ColdError> {
+    async fn change_reference(&self, change: ReferenceChange) -> Result<(), TieringError> {
         let command = DagCommand::MoveReference(change).into();
         let done = self.writer.run_without_permit(None, command).await.map_err(of_cluster)?;
         self.reader
@@ -184,7 +184,7 @@ impl TieringMember for ColdHost {
         if time.is_zero() { yield_now().await } else { sleep(time).await }
     }
 
-    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError> {
+    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, TieringError> {
         // A block leaves the log's memory only once it is in the store.
         let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name)).collect();
         let stored = self.reader.blocks.get_many(names).await.map_err(of_store)?;
@@ -199,7 +199,7 @@ impl TieringMember for ColdHost {
         Ok(names.iter().zip(inlined.into_iter().zip(stored)).map(copy).collect())
     }
 
-    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, TieringError> {
         let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name).is_some()).collect();
         let stored = self.reader.blocks.has_many(names).await.map_err(of_store)?;
         Ok(inlined.into_iter().zip(stored).map(|(inlined, stored)| inlined || stored).collect())
@@ -209,7 +209,7 @@ impl TieringMember for ColdHost {
         self.reader.blocks.free_bytes().await
     }
 
-    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {
+    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, TieringError> {
         self.reader.blocks.list(after, LIST_LIMIT_MAX).await.map_err(of_store)
     }
 
@@ -228,16 +228,16 @@ impl TieringMember for ColdHost {
             && !self.ask_peers(name, length).await
     }
 
-    async fn keep(&self, block: Block) -> Result<(), ColdError> {
-        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoSpace)
+    async fn keep(&self, block: Block) -> Result<(), TieringError> {
+        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| TieringError::NoSpace)
     }
 
-    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError> {
+    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, TieringError> {
         self.call(move |exchange| exchange.begin_eviction(&names).0).await
     }
 
-    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, ColdError> {
-        let names = self.call(move |exchange| exchange.evict(CheckTicket(ticket), &packed)).await?;
+    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, TieringError> {
+        let names = self.call(move |exchange| exchange.evict(CatalogQueryId(ticket), &packed)).await?;
         loop {
             let names = names.clone();
             if !self.call(move |exchange| exchange.is_busy_with(&names)).await? {
@@ -248,7 +248,7 @@ impl TieringMember for ColdHost {
         Ok(names)
     }
 
-    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError> {
+    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, TieringError> {
         self.log_holds.give_way(through);
         self.call(move |exchange| exchange.want_compaction(through)).await
     }
@@ -257,21 +257,21 @@ impl TieringMember for ColdHost {
         Box::new(self.log_holds.hold(self.reader.rows.state().position.index))
     }
 
-    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         self.parts(None)
     }
 
-    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         self.parts(Some(since))
     }
 }
 
-fn of_cluster(error: impl ToString) -> ColdError {
-    ColdError::Cluster(error.to_string())
+fn of_cluster(error: impl ToString) -> TieringError {
+    TieringError::Cluster(error.to_string())
 }
 
-fn of_store(error: impl ToString) -> ColdError {
-    ColdError::Local(error.to_string())
+fn of_store(error: impl ToString) -> TieringError {
+    TieringError::Local(error.to_string())
 }
 
 /// How long a background task waits for a copy from a peer.

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, HistoryChange};
+use blockraft_catalog::tiering::{CommandPosition, RestorePointHistoryChange, TieringChange, TieringCommand};
 use tokio::time::{sleep, timeout};
 
 use crate::peers::proposer::BatchProposer;
@@ -47,9 +47,9 @@ pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, pr
 }
 
 async fn set_stopping(writer: &CommandWriter, reader: &BlockReader, is_stopping: bool) -> Option<CommandPosition> {
-    let change = ColdChange::History(HistoryChange::SetStopping(reader.driver.node(), is_stopping));
+    let change = TieringChange::History(RestorePointHistoryChange::SetStopping(reader.driver.node(), is_stopping));
     let tier = reader.rows.tier().ok()?.value?.id;
-    commit(writer, reader, ColdCommand { tier, change }).await.ok()?
+    commit(writer, reader, TieringCommand { tier, change }).await.ok()?
 }
 
 const PAUSE: Duration = Duration::from_millis(20);

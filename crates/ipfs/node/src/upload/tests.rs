@@ -4,14 +4,14 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Owner, OwnerUpdate};
-use blockraft_files::{AccessError, BlockAccess};
+use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOptions;
 
 use super::{Upload, UploadKind};
 use crate::account::QuotaAccount;
 use crate::node::Node;
-use crate::node::gc::WasteLevel;
+use crate::node::gc::UnchargedBytesLevel;
 use crate::pins::dag::tests::{block, single_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -33,7 +33,7 @@ async fn upload(node: &Node, kind: UploadKind, blocks: Vec<Block>) -> Upload {
     upload
 }
 
-async fn finish(upload: Upload) -> Result<(), AccessError> {
+async fn finish(upload: Upload) -> Result<(), BlockAccessError> {
     upload.finish(Ok(())).await
 }
 
@@ -91,12 +91,12 @@ async fn delayed_garbage_is_over_the_limit_only_beyond_sixteen_quotas_and_the_sh
     let _foreign = node.open_import().await.unwrap();
     let owner = alice();
     for quotas in 0..17 {
-        assert_ne!(node.waste_level(&owner, 0).await.unwrap(), WasteLevel::GarbageOverLimit);
+        assert_ne!(node.waste_level(&owner, 0).await.unwrap(), UnchargedBytesLevel::GarbageOverLimit);
         let failed = upload(&node, UploadKind::Unpinned, (4 * quotas..4 * quotas + 4).map(block).collect()).await;
-        failed.finish::<(), _>(Err(AccessError::new("reading", core::fmt::Error))).await.unwrap_err();
+        failed.finish::<(), _>(Err(BlockAccessError::new("reading", core::fmt::Error))).await.unwrap_err();
     }
     assert_eq!(charged(&node).await, 0);
-    assert_eq!(node.waste_level(&owner, 17 * 1_200).await.unwrap(), WasteLevel::High);
-    assert_eq!(node.waste_level(&owner, 17 * 1_200 - 1).await.unwrap(), WasteLevel::GarbageOverLimit);
+    assert_eq!(node.waste_level(&owner, 17 * 1_200).await.unwrap(), UnchargedBytesLevel::High);
+    assert_eq!(node.waste_level(&owner, 17 * 1_200 - 1).await.unwrap(), UnchargedBytesLevel::GarbageOverLimit);
     finish(upload(&node, UploadKind::Unpinned, vec![block(100)]).await).await.unwrap();
 }

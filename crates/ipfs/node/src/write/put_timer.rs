@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::internal::WriteTimer;
-use blockraft_protocol::client::{Histogram, PutTimes, StageTimes};
+use blockraft_protocol::client::{Histogram, PutStageDurations, PutStageLatencies};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
 
@@ -66,7 +66,7 @@ impl StageHistogram {
 
 impl PutTimer {
     /// All times since the start of the node.
-    pub(crate) fn times(&self) -> PutTimes {
+    pub(crate) fn times(&self) -> PutStageLatencies {
         let Self { hash, permit_wait: capacity, copies, entry, put, block_write, log_write } = self;
         let stages = [
             ("put", put),
@@ -77,11 +77,11 @@ impl PutTimer {
             ("log_write", log_write),
             ("hash", hash),
         ];
-        let of_stage = |(stage, counts): (&str, &StageHistogram)| StageTimes {
+        let of_stage = |(stage, counts): (&str, &StageHistogram)| PutStageDurations {
             stage: stage.to_owned(),
             times: counts.histogram(),
         };
-        PutTimes { stages: stages.into_iter().map(of_stage).collect() }
+        PutStageLatencies { stages: stages.into_iter().map(of_stage).collect() }
     }
 }
 
@@ -108,7 +108,9 @@ async fn trace_minutes(timer: &PutTimer) -> Infallible {
     loop {
         sleep(TRACE_INTERVAL).await;
         let now = timer.times();
-        let since = |(now, before): (&StageTimes, &StageTimes)| (now.stage.clone(), now.times.since(&before.times));
+        let since = |(now, before): (&PutStageDurations, &PutStageDurations)| {
+            (now.stage.clone(), now.times.since(&before.times))
+        };
         let minute: Vec<(String, Histogram)> = now.stages.iter().zip(&before.stages).map(since).collect();
         if let Some((_, puts)) = minute.first()
             && puts.count() > 0

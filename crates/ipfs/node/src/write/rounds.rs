@@ -1,11 +1,11 @@
-//! Batches writes into [rounds](RoundSchedule). On high-latency links no write waits, because network latency dominates
+//! Batches writes into [rounds](WriteRoundSchedule). On high-latency links no write waits, because network latency dominates
 //! a round's duration.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use blockraft_node_core::member::freshness::MonotonicTime;
-use blockraft_node_core::member::pacing::rounds::{OpenWrites, RoundSchedule};
+use blockraft_node_core::member::pacing::rounds::{InFlightRoundWrites, WriteRoundSchedule};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
@@ -16,10 +16,10 @@ use crate::write::round_trip::PeerRoundTrip;
 
 /// Gathers the writes of the next round.
 #[derive(Debug)]
-pub(crate) struct RoundPacer {
+pub(crate) struct WriteRoundPacer {
     peer_round_trip: PeerRoundTrip,
     /// Changes when a round ends.
-    schedule: watch::Sender<RoundSchedule>,
+    schedule: watch::Sender<WriteRoundSchedule>,
     /// The origin of the monotonic times.
     started: Instant,
     load_factor: usize,
@@ -27,14 +27,14 @@ pub(crate) struct RoundPacer {
 
 /// A round under way, until dropped.
 #[derive(Debug)]
-pub(crate) struct RoundGuard {
-    schedule: watch::Sender<RoundSchedule>,
-    writes: OpenWrites,
+pub(crate) struct WriteRoundGuard {
+    schedule: watch::Sender<WriteRoundSchedule>,
+    writes: InFlightRoundWrites,
     /// The callers of [`WriteRounds::join`] that haven't [started](Self::start_caller) their writes yet.
     unstarted: AtomicUsize,
 }
 
-impl RoundPacer {
+impl WriteRoundPacer {
     pub(crate) fn new(peer_round_trip: PeerRoundTrip) -> Self {
         Self {
             peer_round_trip,
@@ -87,14 +87,14 @@ impl RoundPacer {
     }
 
     /// Begins a round with `writes` writes.
-    pub(crate) fn begin(&mut self, writes: usize) -> RoundGuard {
+    pub(crate) fn begin(&mut self, writes: usize) -> WriteRoundGuard {
         let writes = writes * self.load_factor;
         let writes = self.decide(|schedule, now| schedule.begin(now, writes));
-        RoundGuard { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
+        WriteRoundGuard { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
     }
 
     /// Calls `decide` on the schedule without notifying its watchers.
-    fn decide<T>(&self, decide: impl FnOnce(&mut RoundSchedule, MonotonicTime) -> T) -> T {
+    fn decide<T>(&self, decide: impl FnOnce(&mut WriteRoundSchedule, MonotonicTime) -> T) -> T {
         let mut decision = None;
         self.schedule.send_if_modified(|schedule| {
             decision = Some(decide(schedule, MonotonicTime(self.started.elapsed())));
@@ -104,14 +104,14 @@ impl RoundPacer {
     }
 }
 
-impl RoundGuard {
+impl WriteRoundGuard {
     /// Records that a caller has started its writes, and returns whether it is the last of the round.
     pub(crate) fn start_caller(&self) -> bool {
         self.unstarted.fetch_sub(1, Ordering::AcqRel) == 1
     }
 }
 
-impl Drop for RoundGuard {
+impl Drop for WriteRoundGuard {
     fn drop(&mut self) {
         self.schedule.send_modify(|schedule| schedule.end(self.writes));
     }
@@ -120,15 +120,15 @@ impl Drop for RoundGuard {
 /// Lets callers proceed together, in rounds.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteRounds {
-    callers: mpsc::Sender<(usize, oneshot::Sender<Arc<RoundGuard>>)>,
+    callers: mpsc::Sender<(usize, oneshot::Sender<Arc<WriteRoundGuard>>)>,
 }
 
 impl WriteRounds {
     /// Starts a task that ends with the last clone.
     pub(crate) fn start(peer_round_trip: PeerRoundTrip) -> Self {
-        let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<RoundGuard>>)>(ITEMS_MAX);
+        let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<WriteRoundGuard>>)>(ITEMS_MAX);
         runtime::spawn(async move {
-            let mut pacer = RoundPacer::new(peer_round_trip);
+            let mut pacer = WriteRoundPacer::new(peer_round_trip);
             let mut gathered = Vec::new();
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
@@ -143,7 +143,7 @@ impl WriteRounds {
     }
 
     /// Waits for the next round, which lasts until all its callers have dropped it. `None` if the runtime is ending.
-    pub(crate) async fn join(&self, writes: usize) -> Option<Arc<RoundGuard>> {
+    pub(crate) async fn join(&self, writes: usize) -> Option<Arc<WriteRoundGuard>> {
         let (caller, round) = oneshot::channel();
         self.callers.send((writes, caller)).await.ok()?;
         round.await.ok()

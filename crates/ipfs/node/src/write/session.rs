@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::node::Node;
 use crate::read_response::Written;
-use crate::write::session_register::SessionRegister;
+use crate::write::session_register::PendingSessionWrites;
 
 /// A session whose writes are carried out once, even if responses are lost.
 ///
@@ -36,7 +36,7 @@ use crate::write::session_register::SessionRegister;
 #[derive(Clone, Debug)]
 pub struct Session {
     node: Node,
-    register: Arc<SessionRegister>,
+    register: Arc<PendingSessionWrites>,
 }
 
 impl Session {
@@ -47,7 +47,7 @@ impl Session {
     /// # Errors
     /// As [`Node::open_session`].
     pub async fn open(node: &Node) -> Result<Self, WriteError> {
-        Ok(Self { node: node.clone(), register: Arc::new(SessionRegister::new(node.open_session().await?)) })
+        Ok(Self { node: node.clone(), register: Arc::new(PendingSessionWrites::new(node.open_session().await?)) })
     }
 
     /// The session's id.

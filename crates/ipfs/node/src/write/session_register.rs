@@ -5,16 +5,16 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{RequestId, RequestSequencer, Sequence, SessionId};
+use blockraft_types::{RequestId, RequestSequencer, SessionId, SessionSequenceNumber};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// A session that the node opens at its first use, and again once the session is unusable.
-pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<SessionRegister>>>;
+pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<PendingSessionWrites>>>;
 
 /// The writes under way.
 #[derive(Debug)]
-pub(crate) struct SessionRegister {
+pub(crate) struct PendingSessionWrites {
     sequencer: Mutex<RequestSequencer>,
     ended: Notify,
     is_usable: AtomicBool,
@@ -23,11 +23,11 @@ pub(crate) struct SessionRegister {
 /// A write under way; dropping the value gives up the write.
 #[derive(Debug)]
 pub(crate) struct PendingWrite<'a> {
-    register: &'a SessionRegister,
-    sequence: Sequence,
+    register: &'a PendingSessionWrites,
+    sequence: SessionSequenceNumber,
 }
 
-impl SessionRegister {
+impl PendingSessionWrites {
     pub(crate) fn new(session: SessionId) -> Self {
         Self {
             sequencer: Mutex::new(RequestSequencer::new(session)),

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Multihash};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -48,7 +48,7 @@ struct VerifyQueue {
 #[derive(Debug)]
 struct VerifyRequest {
     claimed: Vec<ClaimedBlock>,
-    reply: oneshot::Sender<Vec<Result<Block, VerifyError>>>,
+    reply: oneshot::Sender<Vec<Result<Block, BlockVerifyError>>>,
 }
 
 impl Default for HashVerifier {
@@ -77,14 +77,14 @@ impl HashVerifier {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub async fn verify(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
+    pub async fn verify(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, BlockVerifyError>>> {
         let begun = Instant::now();
         let verified = self.hash(claimed).await;
         self.shared.timer.hash.end(begun);
         verified
     }
 
-    async fn hash(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
+    async fn hash(&self, claimed: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, BlockVerifyError>>> {
         if is_quick(&claimed) || self.shared.queue().is_isolated(&claimed, Instant::now()) {
             return Some(Block::verify_many(claimed));
         }

@@ -25,13 +25,13 @@ use blockraft_node_core::member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
 use blockraft_node_core::member::write_batch::{self, ReadyBatch};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_node_core::member::write_machine::{
-    CommandOutcome, CompletedWrite, ConfirmedPresence, LocalCopyState, NodeView, WriteMachine, WriteStep,
+    BlockPresenceCheck, CommandOutcome, CompletedWrite, LocalCopyState, NodeView, WriteMachine, WriteStep,
 };
 use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
 use blockraft_peers::{PendingRequest, RemovalFence, RetrySafety};
-use blockraft_types::frames::node::NotProposed;
+use blockraft_types::frames::node::ProposalRejection;
 use blockraft_types::{RequestId, SessionId};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -53,7 +53,7 @@ use crate::waiters::PayloadWaiters;
 use crate::write::late_puts::LatePuts;
 use crate::write::put_timer::{PutTimer, StageHistogram};
 use crate::write::round_trip::PeerRoundTrip;
-use crate::write::rounds::{RoundGuard, RoundPacer, WriteRounds};
+use crate::write::rounds::{WriteRoundGuard, WriteRoundPacer, WriteRounds};
 use crate::write::writer::recent_leaves::RecentLeaves;
 use crate::write::writer::version_raise::raise_version;
 
@@ -351,21 +351,21 @@ impl CommandWriter {
         })
     }
 
-    async fn confirm(&self, put: Option<PutRequest<'_>>) -> (ConfirmedPresence, NodeView) {
-        let Some(PutRequest { block, reader, .. }) = put else { return (ConfirmedPresence::Absent, self.view()) };
+    async fn confirm(&self, put: Option<PutRequest<'_>>) -> (BlockPresenceCheck, NodeView) {
+        let Some(PutRequest { block, reader, .. }) = put else { return (BlockPresenceCheck::Absent, self.view()) };
         let present = tokio::select! {
             biased;
             present = reader.confirmed_present(*block.multihash()) => present,
             () = self.closed() => Err(ReadError::Stopping),
         };
         match present {
-            Ok(Some(position)) => (ConfirmedPresence::Present(position), self.view()),
+            Ok(Some(position)) => (BlockPresenceCheck::Present(position), self.view()),
             // A put through the log doesn't need this node's disk.
-            Err(error) if error.is_disk_stalled() => (ConfirmedPresence::Absent, self.view()),
-            Err(ReadError::NotConfirmed { .. }) => (ConfirmedPresence::Nothing, self.view()),
-            Err(ReadError::Stopping) => (ConfirmedPresence::Nothing, self.stopping()),
+            Err(error) if error.is_disk_stalled() => (BlockPresenceCheck::Absent, self.view()),
+            Err(ReadError::NotConfirmed { .. }) => (BlockPresenceCheck::Nothing, self.view()),
+            Err(ReadError::Stopping) => (BlockPresenceCheck::Nothing, self.stopping()),
             Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Bucket { .. } | ReadError::Storage { .. }) => {
-                (ConfirmedPresence::Absent, self.view())
+                (BlockPresenceCheck::Absent, self.view())
             }
         }
     }
@@ -399,7 +399,11 @@ impl CommandWriter {
     ///
     /// Only the last caller of a round wakes the consensus loop, so that the round shares its transfers and its sync. If
     /// a caller was cancelled, the loop's next event or tick takes the puts of the others.
-    fn open_puts(&self, blocks: Vec<Block>, round: Option<&RoundGuard>) -> (PayloadHold<'_>, Vec<OpenPut<'_>>) {
+    fn open_puts(
+        &self,
+        blocks: Vec<Block>,
+        round: Option<&WriteRoundGuard>,
+    ) -> (PayloadRetentionGuard<'_>, Vec<OpenPut<'_>>) {
         let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
         let ops = first..first + blocks.len() as u64;
         let open = |op| OpenPut { op, waiter: Some(self.waiting.puts.wait(op)) };
@@ -408,10 +412,10 @@ impl CommandWriter {
         if self.driver.gate_quietly(InputBatch::each(ops.clone().zip(blocks), put)).is_err() {
             open.iter_mut().for_each(|put| put.waiter = None);
         }
-        if round.is_none_or(RoundGuard::start_caller) {
+        if round.is_none_or(WriteRoundGuard::start_caller) {
             self.driver.wake();
         }
-        (PayloadHold { driver: &self.driver, ops }, open)
+        (PayloadRetentionGuard { driver: &self.driver, ops }, open)
     }
 
     /// Waits until the payload is durable on a commit quorum that includes the leader.
@@ -448,8 +452,8 @@ impl CommandWriter {
         let (submission, command_outcome) = submission(request, put.map(|put| put.block));
         match timeout_at(deadline, self.commands.send(submission)).await {
             Ok(Ok(())) => {}
-            Ok(Err(_)) => return (not_proposed(NotProposed::Stopping), self.stopping()),
-            Err(_) => return (not_proposed(NotProposed::Overloaded), self.view()),
+            Ok(Err(_)) => return (not_proposed(ProposalRejection::Stopping), self.stopping()),
+            Err(_) => return (not_proposed(ProposalRejection::Overloaded), self.view()),
         }
         if let Some(queued) = put.and_then(|put| put.queued) {
             queued.notify_one();
@@ -490,7 +494,7 @@ impl CommandWriter {
     }
 }
 
-const fn not_proposed(reason: NotProposed) -> CommandOutcome {
+const fn not_proposed(reason: ProposalRejection) -> CommandOutcome {
     CommandOutcome::NotProposed { reason, leader: None }
 }
 
@@ -503,7 +507,7 @@ async fn check_copy(put: Option<PutRequest<'_>>) -> LocalCopyState {
 /// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that
 /// no entry names is reclaimed after the grace period.
 #[derive(Debug)]
-struct PayloadHold<'a> {
+struct PayloadRetentionGuard<'a> {
     driver: &'a NodeDriver,
     ops: Range<u64>,
 }
@@ -525,7 +529,7 @@ impl OpenPut<'_> {
     }
 }
 
-impl Drop for PayloadHold<'_> {
+impl Drop for PayloadRetentionGuard<'_> {
     fn drop(&mut self) {
         // A stopped driver holds no payload. A later put that needs the capacity queues behind this input.
         let _ = self
@@ -547,7 +551,7 @@ pub(crate) async fn batch_commands(
     tokio::select! {
         biased;
         () = closing.cancelled() => {}
-        () = propose_batches(&mut queue, &mut gathered, proposer, limits, RoundPacer::new(peer_round_trip)) => {}
+        () = propose_batches(&mut queue, &mut gathered, proposer, limits, WriteRoundPacer::new(peer_round_trip)) => {}
     }
     // Respond to the queued commands. Otherwise their outcome would be unknown, although no entry contains them.
     queue.close();
@@ -555,7 +559,7 @@ pub(crate) async fn batch_commands(
         gathered.push(submission);
     }
     let callers = gathered.into_iter().map(|submission| submission.requester).collect();
-    tell(callers, &BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None });
+    tell(callers, &BatchOutcome::NotProposed { reason: ProposalRejection::Stopping, leader: None });
 }
 
 async fn propose_batches(
@@ -563,7 +567,7 @@ async fn propose_batches(
     gathered: &mut Vec<QueuedWrite>,
     proposer: Arc<BatchProposer>,
     limits: BatchLimits,
-    mut pacer: RoundPacer,
+    mut pacer: WriteRoundPacer,
 ) {
     Box::pin(raise_version(queue, gathered, tell, &proposer, limits)).await;
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
@@ -586,7 +590,7 @@ async fn propose_batches(
         let have_request_ids = gathered.iter().all(|submission| submission.request.request_id.is_some());
         let repeat = if have_request_ids { RetrySafety::Safe } else { RetrySafety::Unsafe };
         let ReadyBatch { body, requesters: mut callers, refused } = write_batch::fill(gathered, limits);
-        let never = BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader: None };
+        let never = BatchOutcome::NotProposed { reason: ProposalRejection::Invalid, leader: None };
         tell(refused, &never);
         if callers.is_empty() {
             continue;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// What a comparison checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum AuditScope {
+pub enum CatalogAuditScope {
     /// The digests; during an alarm, the holds too.
     Digests,
     /// The digests, and each member's holds against its pins and links.

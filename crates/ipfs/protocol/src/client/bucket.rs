@@ -65,7 +65,7 @@ pub struct BucketStatus {
     /// there was none.
     pub folder: String,
     /// The current members.
-    pub members: Vec<BucketMember>,
+    pub members: Vec<MemberBucketStatus>,
     /// The blocks that are in no pack yet.
     pub backlog_blocks: u64,
     /// The bytes of those blocks.
@@ -117,7 +117,7 @@ pub struct BucketStatus {
 /// A member's view of the bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct BucketMember {
+pub struct MemberBucketStatus {
     /// The member.
     pub node: NodeId,
     /// Whether the member has used the bucket; during a detachment, whether the member has all blocks.
@@ -156,7 +156,7 @@ pub struct BucketTraffic {
     pub written_bytes: u64,
 }
 
-impl BucketMember {
+impl MemberBucketStatus {
     /// The view of `node`.
     #[must_use]
     pub const fn new(node: NodeId, is_ready: bool, failure: Option<String>) -> Self {
@@ -223,7 +223,7 @@ impl From<BucketStatus> for WireStatus {
             status.scrub_period,
             status.last_point,
         ];
-        let member = |member: BucketMember| ExtensibleFields {
+        let member = |member: MemberBucketStatus| ExtensibleFields {
             numbers: vec![Some(member.node.0), Some(member.is_ready.into())],
             texts: vec![member.trouble],
         };
@@ -238,7 +238,8 @@ impl From<BucketStatus> for WireStatus {
 impl From<WireStatus> for BucketStatus {
     fn from(WireStatus { cluster, traffic, members }: WireStatus) -> Self {
         let phase = (0..).zip(PHASES).find(|(number, _)| Some(*number) == cluster.optional(0));
-        let member = |of: &ExtensibleFields| BucketMember::new(NodeId(of.number(0)), of.number(1) != 0, of.text(0));
+        let member =
+            |of: &ExtensibleFields| MemberBucketStatus::new(NodeId(of.number(0)), of.number(1) != 0, of.text(0));
         Self {
             phase: phase.map_or(BucketPhase::Unknown, |(_, phase)| phase),
             folder: cluster.text(0).unwrap_or_default(),

@@ -9,10 +9,10 @@ use crate::client::consistency::Consistency;
 use crate::client::dag_change::DagChange;
 use crate::client::open_import::{IMPORTS_MAX, OpenImport};
 use crate::client::owner::{ListedOwner, OWNERS_MAX, OwnerRemovalOutcome};
-pub use crate::client::pin_options::{NOTES_MAX, PinExtent, PinNote};
+pub use crate::client::pin_options::{NOTES_MAX, PinExtent, PinMetadataEntry};
 use crate::client::pin_search::{PinRows, PinSearch};
 use crate::client::reference::{
-    KeptVersions, ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange,
+    ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange, VersionRetention,
 };
 
 /// A request about a DAG, or about references to DAGs.
@@ -52,7 +52,7 @@ pub enum DagOperation {
         /// The maximum number of blocks on the page; the node may take fewer.
         limit: u32,
         /// Whether the blocks are deleted or only counted.
-        purpose: CollectPurpose,
+        purpose: GcRunMode,
     },
     /// Read a reference.
     Reference {
@@ -106,7 +106,7 @@ pub enum DagOperation {
         DagNodeId,
         PinExtent,
         String,
-        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinNote>,
+        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinMetadataEntry>,
     ),
     /// Carry out a change once.
     InSession {
@@ -167,7 +167,7 @@ pub struct DagNodeId {
 
 /// Whether unpinned blocks are deleted or only counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum CollectPurpose {
+pub enum GcRunMode {
     /// The blocks are only counted.
     Preview,
     /// The blocks are deleted.
@@ -185,7 +185,7 @@ pub enum GcMode {
 
 /// The unpinned blocks on a page, and the settings of the node that counted them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GarbageSurvey {
+pub struct UnpinnedBlockSummary {
     /// The number of unpinned blocks.
     pub blocks: u64,
     /// The length of these blocks in bytes.
@@ -293,7 +293,7 @@ pub enum DagResult {
         next: Option<PinId>,
     },
     /// A page of unpinned blocks was counted.
-    Surveyed(GarbageSurvey),
+    Surveyed(UnpinnedBlockSummary),
     /// A page of the pins that cover a block.
     Cover {
         /// The pins; at most [`COVER_MAX`].
@@ -312,7 +312,7 @@ pub enum DagResult {
     /// The open imports, the oldest first.
     Imports(#[serde(deserialize_with = "bounded::vec::<_, _, IMPORTS_MAX>")] Vec<OpenImport>),
     /// A page of unpinned blocks was collected.
-    Swept(GcSweep),
+    Swept(GcPageResult),
     /// A page of owners.
     Owners(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<ListedOwner>),
     /// The owner was made, changed or removed.
@@ -324,7 +324,7 @@ pub enum DagResult {
     /// A page of a search among pins.
     PinRows(PinRows),
     /// The versions that a reference keeps.
-    KeptVersions(KeptVersions),
+    KeptVersions(VersionRetention),
     /// The pin has the new expiry.
     ExpirySet {
         /// Whether there is such a pin.
@@ -337,7 +337,7 @@ pub enum DagResult {
 /// The result of garbage collection on one page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct GcSweep {
+pub struct GcPageResult {
     /// The number of removed blocks.
     pub blocks: u64,
     /// The length of the removed blocks in bytes.
@@ -380,7 +380,7 @@ pub struct CoveringPin {
     pub pin: NamedPin,
     /// The metadata; at most [`NOTES_MAX`] notes.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
-    pub notes: Vec<PinNote>,
+    pub notes: Vec<PinMetadataEntry>,
     /// The pin's progress; `None` for a pin that was set at once.
     pub progress: Option<PinProgress>,
 }

@@ -5,7 +5,7 @@ use blockraft_types::ImportId;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;
-use crate::client::owner::{OwnerUpdate, PinTerms};
+use crate::client::owner::{OwnerUpdate, PinOwnerAndLifetime};
 use crate::client::pin_edit::PinEdit;
 use crate::client::pin_options::{PinOptions, UnpinOptions};
 use crate::client::reference::ReferenceChange;
@@ -29,15 +29,15 @@ pub enum DagChange {
     /// End an import and change a reference, if the new target has a recursive pin.
     Publish(ImportId, ReferenceChange),
     /// Set a pin with an owner or an expiry; otherwise as [`AddPin`](Self::AddPin).
-    AddPinWith(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
+    AddPinWith(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
     /// Remove pins of this owner, or pins without an owner.
     RemovePinsOf(#[serde(with = "cid_bytes")] Cid, UnpinOptions, Option<String>),
     /// Make an owner, or change its rights.
     SetOwner(String, OwnerUpdate),
     /// Remove an owner that has neither pins nor uploads.
     RemoveOwner(String),
-    /// Set the expiry of an existing pin to the one in the `PinTerms`.
-    SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinTerms),
+    /// Set the expiry of an existing pin to the one in the `PinOwnerAndLifetime`.
+    SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
     /// Set how many versions the reference with this name keeps.
     KeepVersions(String, u8),
     /// Change a pin of this owner, or a pin without an owner, in place. The response is that of

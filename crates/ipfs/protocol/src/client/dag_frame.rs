@@ -6,7 +6,8 @@ use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::dag::{
-    COVER_MAX, DagOperation, DagResult, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, PINS_MAX, PinNote, REASON_BYTES_MAX,
+    COVER_MAX, DagOperation, DagResult, MISSING_MAX, NAMED_PINS_MAX, NOTES_MAX, PINS_MAX, PinMetadataEntry,
+    REASON_BYTES_MAX,
 };
 use crate::client::dag_change::DagChange;
 use crate::client::open_import::IMPORTS_MAX;
@@ -151,7 +152,7 @@ impl DagResponse {
     }
 }
 
-fn check_notes(notes: &[PinNote]) -> Result<(), EncodeError> {
+fn check_notes(notes: &[PinMetadataEntry]) -> Result<(), EncodeError> {
     frame::at_most("notes", notes.len(), NOTES_MAX)?;
     let longest = notes.iter().map(|note| note.key.len().max(note.value.len())).max();
     frame::at_most("bytes of a note", longest.unwrap_or(0), NAME_BYTES_MAX)

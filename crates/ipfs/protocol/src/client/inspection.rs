@@ -5,11 +5,11 @@ use blockraft_types::NodeId;
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
-use crate::client::audit::{AuditScope, CatalogAudit};
+use crate::client::audit::{CatalogAudit, CatalogAuditScope};
 use crate::client::bucket::BucketStatus;
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::NodeHealth;
-use crate::client::leadership::{LeaderTransfer, TransferRefusal};
+use crate::client::leadership::{LeaderTransfer, LeaderTransferRefusal};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::report::MemberReport;
 
@@ -30,7 +30,7 @@ pub enum InspectionRequest {
     BucketFailure(Option<Multihash>),
     /// Asks for the latest comparison of the members' catalogs. With a scope, which is for the administrator alone,
     /// begins a comparison first.
-    Audit(Option<AuditScope>),
+    Audit(Option<CatalogAuditScope>),
     /// Asks for the cluster's time.
     Time,
     /// Asks for the node's report for the health verdict.
@@ -67,7 +67,7 @@ pub enum InspectionResult {
     /// The node's report for the health verdict.
     Report(Box<MemberReport>),
     /// The result of a leadership transfer.
-    Leadership(Result<LeaderTransfer, TransferRefusal>),
+    Leadership(Result<LeaderTransfer, LeaderTransferRefusal>),
     /// Whether local programs need no token.
     TrustsLoopback(bool),
     /// Whether a cluster-wide setting is in force.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// A member's IPNS keys. The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum KeyReport {
+pub enum IpnsKeyReport {
     /// The member has no swarm, and so no keys. Such a member reports [`Lacks`](Self::Lacks) instead if the cluster
     /// has any key.
     NoSwarm,
@@ -24,7 +24,7 @@ pub struct MissingKey {
     pub is_published: bool,
 }
 
-impl KeyReport {
+impl IpnsKeyReport {
     /// The maximum number of keys in a report.
     pub const LACKING_MAX: usize = 100;
 }

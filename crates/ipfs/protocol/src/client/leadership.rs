@@ -18,7 +18,7 @@ pub enum LeaderTransfer {
 /// Why the leader didn't transfer leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum TransferRefusal {
+pub enum LeaderTransferRefusal {
     /// The node that got the request isn't the leader.
     #[error("the node isn't the leader")]
     NotLeader,

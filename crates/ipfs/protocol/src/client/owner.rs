@@ -8,7 +8,7 @@ use crate::client::pin_options::PinExtent;
 /// The owner and the times of a new pin. By default it has no owner, and lasts from now on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct PinTerms {
+pub struct PinOwnerAndLifetime {
     /// The owner.
     pub owner: Option<String>,
     /// The expiry in milliseconds since 1970.

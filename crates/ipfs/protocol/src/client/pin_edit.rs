@@ -3,7 +3,7 @@
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::client::pin_options::{NOTES_MAX, PinNote};
+use crate::client::pin_options::{NOTES_MAX, PinMetadataEntry};
 
 /// What to change in a pin. `None` keeps a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,13 +15,13 @@ pub struct PinEdit {
     pub expires: Option<Option<u64>>,
     /// The metadata that replaces all present metadata.
     #[serde(deserialize_with = "bounded_meta")]
-    pub meta: Option<Vec<PinNote>>,
+    pub meta: Option<Vec<PinMetadataEntry>>,
     /// The new owner, or `Some(None)` for none.
     pub owner: Option<Option<String>>,
 }
 
-fn bounded_meta<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<PinNote>>, D::Error> {
+fn bounded_meta<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<PinMetadataEntry>>, D::Error> {
     #[derive(Deserialize)]
-    struct WirePinMetadata(#[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinNote>);
+    struct WirePinMetadata(#[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinMetadataEntry>);
     Ok(Option::<WirePinMetadata>::deserialize(deserializer)?.map(|meta| meta.0))
 }

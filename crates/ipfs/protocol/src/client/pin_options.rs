@@ -19,21 +19,21 @@ pub struct PinOptions {
     pub name: String,
     /// The metadata.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
-    pub meta: Vec<PinNote>,
+    pub meta: Vec<PinMetadataEntry>,
     /// See [`exact_cid`](Self::exact_cid).
     pub is_exact: bool,
     /// See [`exclusive`](Self::exclusive).
     pub is_exclusive: bool,
 }
 
-/// Which pins of a root to remove. By default: the [widest](UnpinExtents::Widest), under all names and both CID
+/// Which pins of a root to remove. By default: the [widest](UnpinExtentFilter::Widest), under all names and both CID
 /// versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[must_use]
 pub struct UnpinOptions {
     /// The extents.
-    pub extents: UnpinExtents,
+    pub extents: UnpinExtentFilter,
     /// The names.
     pub names: UnpinNames,
     /// See [`exact_cid`](Self::exact_cid).
@@ -46,7 +46,7 @@ pub struct UnpinOptions {
 /// The extents of the pins to remove.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum UnpinExtents {
+pub enum UnpinExtentFilter {
     /// The recursive pins, or the direct pins if there is no recursive pin.
     #[default]
     Widest,
@@ -82,7 +82,7 @@ pub enum PinExtent {
 
 /// A part of the metadata of a pin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PinNote {
+pub struct PinMetadataEntry {
     /// The key, at most [`NAME_BYTES_MAX`] bytes.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub key: String,
@@ -121,7 +121,7 @@ impl PinOptions {
     ///
     /// The request fails if the pin exists without this metadata.
     pub fn with_meta(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
-        let note = PinNote { key: key.into(), value: value.into() };
+        let note = PinMetadataEntry { key: key.into(), value: value.into() };
         self.meta.retain(|earlier| earlier.key != note.key);
         self.meta.push(note);
         self
@@ -141,7 +141,7 @@ impl PinOptions {
 
 impl UnpinOptions {
     /// Selects pins of these extents.
-    pub fn new(extents: UnpinExtents) -> Self {
+    pub fn new(extents: UnpinExtentFilter) -> Self {
         Self { extents, ..Self::default() }
     }
 

@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 
 /// How long the stages of puts took at a node since its process started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PutTimes {
+pub struct PutStageLatencies {
     /// The stages, at most [`STAGES_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STAGES_MAX>")]
-    pub stages: Vec<StageTimes>,
+    pub stages: Vec<PutStageDurations>,
 }
 
 /// The durations of one stage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StageTimes {
+pub struct PutStageDurations {
     /// The stage's name, at most [`STAGE_BYTES_MAX`] bytes. Later releases may have others.
     #[serde(deserialize_with = "bounded::text::<_, STAGE_BYTES_MAX>")]
     pub stage: String,

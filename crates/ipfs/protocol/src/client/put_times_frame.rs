@@ -1,4 +1,4 @@
-//! The request for [`PutTimes`], and its response.
+//! The request for [`PutStageLatencies`], and its response.
 //!
 //! Both have their own types, separate from [`Request`](crate::client::Request) and
 //! [`Response`](crate::client::Response), which reads a refusal.
@@ -8,7 +8,7 @@ use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
-use crate::client::put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
+use crate::client::put_times::{Histogram, PutStageDurations, PutStageLatencies, STAGE_BYTES_MAX, STAGES_MAX};
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
@@ -39,14 +39,14 @@ impl PutTimesRequest {
     }
 }
 
-impl PutTimes {
+impl PutStageLatencies {
     /// Writes a frame, the response to a [`PutTimesRequest`].
     ///
     /// # Errors
     /// More stages or longer names than a response may have.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         frame::at_most("stages", self.stages.len(), STAGES_MAX)?;
-        for StageTimes { stage, times } in &self.stages {
+        for PutStageDurations { stage, times } in &self.stages {
             frame::at_most("bytes of a stage's name", stage.len(), STAGE_BYTES_MAX)?;
             frame::at_most("steps of a histogram", times.counts.len(), Histogram::STEPS)?;
         }

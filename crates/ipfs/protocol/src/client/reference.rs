@@ -54,7 +54,7 @@ pub struct ReferenceChange {
 /// How many versions a reference keeps pinned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct KeptVersions {
+pub struct VersionRetention {
     /// The number that a user has asked for.
     pub asked: u8,
     /// The number that is actually kept: at least one for a current or former site.

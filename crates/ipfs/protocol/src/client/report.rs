@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::audit::CatalogAudit;
 use crate::client::bucket::BucketStatus;
 use crate::client::health::NodeHealth;
-use crate::client::key_report::KeyReport;
+use crate::client::key_report::IpnsKeyReport;
 use crate::client::limits::STATUS_ROWS_MAX;
 use crate::client::status::{GroupStatus, NodeStatus};
 
@@ -37,7 +37,7 @@ pub struct MemberReport {
     /// The other members, then the removed nodes that still dial this one; at most [`STATUS_ROWS_MAX`].
     pub peers: Vec<PeerReport>,
     /// The member's IPNS keys. They are not sent if they don't fit in the extension.
-    pub keys: Option<KeyReport>,
+    pub keys: Option<IpnsKeyReport>,
     /// The voters whose forced recovery the operator has undone at this member.
     pub undone_recoveries: Vec<NodeId>,
     /// A key name that several IPNS keys have, if any.
@@ -87,7 +87,7 @@ impl MemberReport {
     }
 
     /// The extension with these keys; `None` if it is too long. Empty fields at the end are left out.
-    fn extension(&self, keys: Option<&KeyReport>) -> Option<Vec<u8>> {
+    fn extension(&self, keys: Option<&IpnsKeyReport>) -> Option<Vec<u8>> {
         let bytes = match (keys, self.undone_recoveries.as_slice(), &self.key_conflict, &self.damaged_key) {
             (None, [], None, None) => Ok(Vec::new()),
             (_, [], None, None) => postcard::to_vec(&keys),
@@ -184,7 +184,7 @@ mod tests {
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
     use super::{EXTENSION_BYTES_MAX, MemberReport, PeerReport, WireReport};
-    use crate::client::key_report::{KeyReport, MissingKey};
+    use crate::client::key_report::{IpnsKeyReport, MissingKey};
     use crate::client::status::NodeStatus;
 
     fn sample() -> MemberReport {
@@ -218,8 +218,8 @@ mod tests {
 
     #[test]
     fn the_keys_of_a_report_have_golden_bytes_and_later_fields_may_follow() {
-        let lacking = KeyReport::Lacks(vec![MissingKey::new("k".to_owned(), true)]);
-        for (keys, golden) in [(KeyReport::NoSwarm, &[1, 0][..]), (lacking, &[1, 1, 1, 1, b'k', 1])] {
+        let lacking = IpnsKeyReport::Lacks(vec![MissingKey::new("k".to_owned(), true)]);
+        for (keys, golden) in [(IpnsKeyReport::NoSwarm, &[1, 0][..]), (lacking, &[1, 1, 1, 1, b'k', 1])] {
             let report = MemberReport { keys: Some(keys), ..sample() };
             assert_eq!(WireReport::from(report.clone()).extension, golden);
             for rest in [&[][..], &[9], &[0, 0], &[0, 0, 9]] {
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn the_fields_after_the_keys_have_golden_bytes() {
         let report = MemberReport {
-            keys: Some(KeyReport::NoSwarm),
+            keys: Some(IpnsKeyReport::NoSwarm),
             undone_recoveries: vec![NodeId(7)],
             key_conflict: Some("a".to_owned()),
             ..sample()
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn keys_that_do_not_fit_are_left_out_and_the_other_fields_stay() {
-        let keys = KeyReport::Lacks(vec![MissingKey::new("k".repeat(EXTENSION_BYTES_MAX), true)]);
+        let keys = IpnsKeyReport::Lacks(vec![MissingKey::new("k".repeat(EXTENSION_BYTES_MAX), true)]);
         let expected = MemberReport { undone_recoveries: vec![NodeId(7)], ..sample() };
         let sent = WireReport::from(MemberReport { keys: Some(keys), ..expected.clone() });
         assert_eq!(MemberReport::from(sent), expected);

@@ -1,9 +1,9 @@
 //! The requests of clients.
 
-use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_types::frames::bounded;
-use blockraft_types::frames::change::WireChange;
+use blockraft_types::frames::change::WireMembershipChange;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::header::BodyReader;
 use blockraft_types::frames::kind::FrameKind;
@@ -125,7 +125,7 @@ impl UnverifiedBlock {
     ///
     /// # Errors
     /// The bytes belong to another block.
-    pub fn verify(self) -> Result<Block, VerifyError> {
+    pub fn verify(self) -> Result<Block, BlockVerifyError> {
         Block::verify(self.multihash, self.bytes)
     }
 }
@@ -187,7 +187,7 @@ pub(super) struct WireRequest {
 pub(super) enum WireOperation {
     Put {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
-        blocks: Vec<BlockHead>,
+        blocks: Vec<WireBlockHeader>,
     },
     Get {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
@@ -209,12 +209,12 @@ pub(super) enum WireOperation {
         consistency: Consistency,
     },
     Status,
-    ChangeMembers(WireChange),
+    ChangeMembers(WireMembershipChange),
     OpenSession,
     PutInSession {
         turn: RequestId,
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
-        blocks: Vec<BlockHead>,
+        blocks: Vec<WireBlockHeader>,
     },
     DeleteInSession {
         turn: RequestId,
@@ -238,11 +238,11 @@ pub(super) enum WireOperation {
     Bucket(BucketOperation),
     /// A request with a type of its own.
     Swarm(Box<SwarmOperation>),
-    ChangeMembersAcceptingDataLoss(WireChange),
+    ChangeMembersAcceptingDataLoss(WireMembershipChange),
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct BlockHead {
+pub(super) struct WireBlockHeader {
     multihash: Multihash,
     length: u64,
 }
@@ -269,9 +269,9 @@ impl WireOperation {
                 Self::List { cursor: *cursor, limit: *limit, consistency: *consistency }
             }
             Operation::Status => Self::Status,
-            Operation::ChangeMembers(change) => Self::ChangeMembers(WireChange::of(change)),
+            Operation::ChangeMembers(change) => Self::ChangeMembers(WireMembershipChange::of(change)),
             Operation::ChangeMembersAcceptingDataLoss(change) => {
-                Self::ChangeMembersAcceptingDataLoss(WireChange::of(change))
+                Self::ChangeMembersAcceptingDataLoss(WireMembershipChange::of(change))
             }
             Operation::OpenSession => Self::OpenSession,
             Operation::DeleteInSession { request_id, multihashes } => {
@@ -334,13 +334,15 @@ impl WireOperation {
     }
 }
 
-fn split_blocks(blocks: &[UnverifiedBlock]) -> (Vec<BlockHead>, Vec<Bytes>) {
-    let head = |block: &UnverifiedBlock| BlockHead { multihash: block.multihash, length: block.bytes.len() as u64 };
+fn split_blocks(blocks: &[UnverifiedBlock]) -> (Vec<WireBlockHeader>, Vec<Bytes>) {
+    let head =
+        |block: &UnverifiedBlock| WireBlockHeader { multihash: block.multihash, length: block.bytes.len() as u64 };
     (blocks.iter().map(head).collect(), blocks.iter().map(|block| block.bytes.clone()).collect())
 }
 
-fn join_blocks(heads: Vec<BlockHead>, bodies: &mut BodyReader) -> Option<Vec<UnverifiedBlock>> {
-    let block = |BlockHead { multihash, length }| bodies.take(length).map(|bytes| UnverifiedBlock { multihash, bytes });
+fn join_blocks(heads: Vec<WireBlockHeader>, bodies: &mut BodyReader) -> Option<Vec<UnverifiedBlock>> {
+    let block =
+        |WireBlockHeader { multihash, length }| bodies.take(length).map(|bytes| UnverifiedBlock { multihash, bytes });
     heads.into_iter().map(block).collect()
 }
 

@@ -5,7 +5,7 @@ use blockraft_types::frames::bounded;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::header::BodyReader;
 use blockraft_types::frames::kind::FrameKind;
-use blockraft_types::{ChangeRefusal, Position, SessionId};
+use blockraft_types::{MembershipChangeRefusal, Position, SessionId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -14,10 +14,10 @@ use crate::client::dag::DagResult;
 use crate::client::dump::WireDumpResult;
 use crate::client::inspection::InspectionResult;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
-use crate::client::put_times::PutTimes;
+use crate::client::put_times::PutStageLatencies;
 use crate::client::refusal::Refusal;
 use crate::client::request::ListCursor;
-use crate::client::status::{NodeStatus, QuorumReserve};
+use crate::client::status::{NodeStatus, QuorumSafetyMargin};
 use crate::client::swarm::SwarmResult;
 
 /// The response of a node.
@@ -90,12 +90,12 @@ pub enum ChangeMembersOutcome {
     /// Not yet: ask again.
     NotYet {
         /// The last reason why the change couldn't proceed, if the leader gave one.
-        refusal: Option<ChangeRefusal>,
+        refusal: Option<MembershipChangeRefusal>,
     },
     /// The change will never be made.
     Refused {
         /// The reason.
-        refusal: ChangeRefusal,
+        refusal: MembershipChangeRefusal,
     },
 }
 
@@ -242,7 +242,7 @@ pub(super) enum WireResult {
         session: SessionId,
     },
     /// A response with a type of its own.
-    PutTimes(PutTimes),
+    PutTimes(PutStageLatencies),
     /// A response with a type of its own.
     Graph(DagResult),
     /// A response with a type of its own.
@@ -342,8 +342,8 @@ fn check(result: &OperationResult) -> Result<(), EncodeError> {
             frame::at_most("bytes of a release's name", status.release.len(), RELEASE_BYTES_MAX)?;
             frame::at_most("groups", status.groups.len(), STATUS_ROWS_MAX)?;
             let far = status.groups.iter().filter_map(|group| match &group.reserve {
-                Some(QuorumReserve::Short { far }) => Some(far.len()),
-                Some(QuorumReserve::Impossible | QuorumReserve::Enough) | None => None,
+                Some(QuorumSafetyMargin::Short { far }) => Some(far.len()),
+                Some(QuorumSafetyMargin::Impossible | QuorumSafetyMargin::Enough) | None => None,
             });
             frame::at_most("voters that are far behind", far.max().unwrap_or(0), STATUS_ROWS_MAX)?;
             let members = status.groups.iter().map(|group| group.members.len());

@@ -3,7 +3,7 @@
 use core::net::SocketAddr;
 
 use blockraft_types::frames::bounded;
-use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
+use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostLogTail, NodeId, Position, Role, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::client::limits::{RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
@@ -43,7 +43,7 @@ pub struct GroupStatus {
     /// The last entry in the member's log.
     pub log_last: Position,
     /// The lost end of the member's log. The member doesn't vote until the log holds the lost entries again.
-    pub lost_tail: Option<LostTail>,
+    pub lost_tail: Option<LostLogTail>,
     /// The last entry known to be committed.
     pub commit_index: LogIndex,
     /// The last applied entry.
@@ -53,7 +53,7 @@ pub struct GroupStatus {
     /// The total length of the visible blocks in bytes.
     pub block_bytes: u64,
     /// Whether a voter can fail without writes having to wait for a voter that is far behind. Only a leader knows this.
-    pub reserve: Option<QuorumReserve>,
+    pub reserve: Option<QuorumSafetyMargin>,
     /// All members, with the node itself, at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
     pub members: Vec<MemberStatus>,
@@ -84,7 +84,7 @@ pub struct MemberStatus {
 ///
 /// If not, the failure of an up-to-date voter stops all writes until another voter has copied the missing entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum QuorumReserve {
+pub enum QuorumSafetyMargin {
     /// The group has at most two voters.
     Impossible,
     /// Enough voters are nearly up to date.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::cid_bytes;
 use crate::client::dag::{PinId, PinProgress};
 use crate::client::inspection::shortened;
-use crate::client::owner::PinTerms;
+use crate::client::owner::PinOwnerAndLifetime;
 use crate::client::pin_options::PinOptions;
 
 /// A request about the IPFS network. Keys belong to the node that is asked.
@@ -73,7 +73,7 @@ pub enum SwarmOperation {
         #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
         origins: Vec<String>,
         /// The owner and the expiry.
-        terms: PinTerms,
+        terms: PinOwnerAndLifetime,
     },
     /// As [`Publish`](Self::Publish), with further options.
     PublishWith {

@@ -13,7 +13,7 @@ use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 /// Whether a member may stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum StopVerdict {
+pub enum CanStopDecision {
     /// Whatever works now also works without the member.
     Yes,
     /// The cluster needs the member now, for at least one reason.
@@ -38,28 +38,34 @@ pub fn committed(seen: &ClusterObservations) -> Option<LogIndex> {
 /// While writes are running, followers always trail the leader's current commit index, so pass an earlier result of
 /// [`committed`](fn@committed).
 #[must_use]
-pub fn can_stop(seen: &ClusterObservations, node: NodeId, committed: LogIndex) -> StopVerdict {
+pub fn can_stop(seen: &ClusterObservations, node: NodeId, committed: LogIndex) -> CanStopDecision {
     can_stop_named(seen, node, committed, &NodeNames::default())
 }
 
 /// As [`can_stop()`], with the members' names in the reasons.
 #[must_use]
-pub fn can_stop_named(seen: &ClusterObservations, node: NodeId, committed: LogIndex, names: &NodeNames) -> StopVerdict {
-    let Some(leader) = leader(seen) else { return StopVerdict::NotNow(vec!["no leader responds".to_owned()]) };
+pub fn can_stop_named(
+    seen: &ClusterObservations,
+    node: NodeId,
+    committed: LogIndex,
+    names: &NodeNames,
+) -> CanStopDecision {
+    let Some(leader) = leader(seen) else { return CanStopDecision::NotNow(vec!["no leader responds".to_owned()]) };
     if !is_member(leader, node) {
-        return StopVerdict::NoMember;
+        return CanStopDecision::NoMember;
     }
     let is_joint = leader.members.iter().any(|member| matches!(member.kind, MemberKind::Joining | MemberKind::Leaving));
     if !is_quorum(leader, |other| other != node) {
-        let changing = || StopVerdict::NotNow(vec!["a membership change is under way, and needs the node".to_owned()]);
-        return if is_joint { changing() } else { StopVerdict::TooFewVoters };
+        let changing =
+            || CanStopDecision::NotNow(vec!["a membership change is under way, and needs the node".to_owned()]);
+        return if is_joint { changing() } else { CanStopDecision::TooFewVoters };
     }
     if let Some(keys) = first_and_count(&unreplicated_keys(seen, leader, node)) {
         let reason = format!(
             "only {} has the key of {keys}; another member needs a swarm to fetch it, see `blockraft key list`",
             names.label(node)
         );
-        return StopVerdict::NotNow(vec![reason]);
+        return CanStopDecision::NotNow(vec![reason]);
     }
     let accepts_full = !is_needed_for_space(seen, leader, node);
     let accepts_lost = all_lack_the_same(seen, leader);
@@ -91,12 +97,12 @@ pub fn can_stop_named(seen: &ClusterObservations, node: NodeId, committed: LogIn
     }
     let could_lead = |own: &GroupStatus| is_quorum(leader, |other| fit.contains(&other) && reaches(own, other));
     if fit.iter().filter_map(|other| seen.group(*other)).any(could_lead) {
-        return StopVerdict::Yes;
+        return CanStopDecision::Yes;
     }
     if is_quorum(leader, |other| fit.contains(&other)) {
         reasons.push("the other voters don't reach each other; see `blockraft status`".to_owned());
     }
-    StopVerdict::NotNow(reasons)
+    CanStopDecision::NotNow(reasons)
 }
 
 fn leader(seen: &ClusterObservations) -> Option<&GroupStatus> {

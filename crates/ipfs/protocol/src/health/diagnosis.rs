@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use blockraft_types::{NodeId, Role};
 
-use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
-use crate::health::observation::{ClockOffset, ClusterObservations, NoReport, replaced_by};
+use crate::client::{CatalogAlarm, GroupStatus, MemberBucketStatus, MemberKind, MemberReport, StoreHealth};
+use crate::health::observation::{ClockOffset, ClusterObservations, MissingReportReason, replaced_by};
 use crate::health::problem::{HealthProblem, ProblemKind};
 use crate::health::quorum::{follows, is_member, reaches};
 
@@ -53,9 +53,9 @@ pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthPr
             let unknown = observation.and_then(|it| it.incomplete.clone()).map(ProblemKind::HealthUnknown);
             reported_problems(seen, view, report).into_iter().chain(unknown).collect()
         }
-        Some(Err(NoReport::NotAdmitted)) => vec![ProblemKind::NotAdmitted(address_of(seen, node))],
-        Some(Err(NoReport::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
-        Some(Err(NoReport::Unreachable(None))) | None => {
+        Some(Err(MissingReportReason::NotAdmitted)) => vec![ProblemKind::NotAdmitted(address_of(seen, node))],
+        Some(Err(MissingReportReason::Unreachable(Some(cause)))) => vec![ProblemKind::Down(Some(cause.clone()))],
+        Some(Err(MissingReportReason::Unreachable(None))) | None => {
             vec![ProblemKind::Down(seen.peer_reports_about(node).find_map(|peer| peer.connect_failure.clone()))]
         }
     };
@@ -186,7 +186,8 @@ pub(crate) fn misses_packed_blocks(seen: &ClusterObservations, node: NodeId) -> 
 
 fn bucket_problems(seen: &ClusterObservations) -> Vec<ProblemKind> {
     let Some(bucket) = seen.bucket() else { return Vec::new() };
-    let is_replaced = |member: &BucketMember| seen.report(member.node).is_some_and(|it| it.is_replaced == Some(true));
+    let is_replaced =
+        |member: &MemberBucketStatus| seen.report(member.node).is_some_and(|it| it.is_replaced == Some(true));
     if bucket.members.iter().any(is_replaced) {
         return vec![ProblemKind::Replaced];
     }

@@ -2,7 +2,7 @@
 
 use blockraft_types::NodeId;
 
-use crate::client::{GroupStatus, KeyReport, MissingKey};
+use crate::client::{GroupStatus, IpnsKeyReport, MissingKey};
 use crate::health::observation::ClusterObservations;
 
 /// The IPNS names of the keys that no responding member has.
@@ -12,7 +12,7 @@ pub(crate) fn keyless_names(seen: &ClusterObservations, view: &GroupStatus) -> V
 
 /// The keys that only `node` has. Empty if it doesn't report its keys.
 pub(crate) fn unreplicated_keys(seen: &ClusterObservations, view: &GroupStatus, node: NodeId) -> Vec<String> {
-    let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(|it| it.keys.as_ref()) else { return Vec::new() };
+    let Some(IpnsKeyReport::Lacks(own)) = seen.report(node).and_then(|it| it.keys.as_ref()) else { return Vec::new() };
     lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(own, id)).collect()
 }
 
@@ -34,8 +34,8 @@ fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<
     for node in view.members.iter().map(|member| member.node).filter(|node| Some(*node) != except && seen.is_up(*node))
     {
         match seen.report(node).and_then(|it| it.keys.as_ref()) {
-            Some(KeyReport::NoSwarm) => {}
-            Some(KeyReport::Lacks(keys)) => lists.push(keys),
+            Some(IpnsKeyReport::NoSwarm) => {}
+            Some(IpnsKeyReport::Lacks(keys)) => lists.push(keys),
             _ => return Vec::new(),
         }
     }
@@ -47,7 +47,7 @@ fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<
 
 /// A full list may leave out further keys that the member lacks.
 fn may_lack(list: &[MissingKey], id: &str) -> bool {
-    list.len() >= KeyReport::LACKING_MAX || list.iter().any(|key| key.id == id)
+    list.len() >= IpnsKeyReport::LACKING_MAX || list.iter().any(|key| key.id == id)
 }
 
 /// "the IPNS name k51…", or "the IPNS name k51… and 2 more".

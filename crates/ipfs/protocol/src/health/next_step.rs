@@ -15,7 +15,7 @@ use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 /// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum NextStep {
+pub enum RecommendedAction {
     /// Start any member, since none responds.
     StartCluster,
     /// Start or reconnect these voters, which restores the quorum.
@@ -106,7 +106,7 @@ pub enum NextStep {
     },
 }
 
-impl NextStep {
+impl RecommendedAction {
     /// The step while nodes run a second cluster, and have fenced themselves.
     pub(crate) fn after_split(seen: &ClusterObservations) -> Option<Self> {
         let by = seen.replaced_by()?;
@@ -189,13 +189,13 @@ impl NextStep {
     }
 }
 
-impl fmt::Display for NextStep {
+impl fmt::Display for RecommendedAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(f, &NodeNames::default())
     }
 }
 
-impl NextStep {
+impl RecommendedAction {
     pub(crate) fn describe(&self, names: &NodeNames) -> String {
         let mut text = String::new();
         self.write(&mut text, names).expect("writing to a String can't fail");
@@ -336,15 +336,15 @@ impl NextStep {
 }
 
 /// Without a quorum, no member can be admitted, removed or replaced.
-fn restore_quorum(problems: &[HealthProblem], view: &GroupStatus) -> NextStep {
+fn restore_quorum(problems: &[HealthProblem], view: &GroupStatus) -> RecommendedAction {
     let voters_with = |has: fn(&ProblemKind) -> bool| -> Vec<NodeId> {
         nodes_with(problems, has).into_iter().filter(|node| voters(view).any(|voter| voter == *node)).collect()
     };
     let down = voters_with(|kind| matches!(kind, ProblemKind::Down(_)));
     let empty = voters_with(|kind| matches!(kind, ProblemKind::NotAdmitted(_)));
     match !down.is_empty() && is_quorum(view, |node| !empty.contains(&node)) {
-        true => NextStep::StartVoters(down),
-        false => NextStep::RestoreVolumes([down, empty].concat()),
+        true => RecommendedAction::StartVoters(down),
+        false => RecommendedAction::RestoreVolumes([down, empty].concat()),
     }
 }
 

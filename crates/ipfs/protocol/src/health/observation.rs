@@ -24,7 +24,7 @@ pub struct NodeObservation {
     /// Where the observer looked for the node.
     pub address: Option<String>,
     /// The node's report, or the reason why there is none.
-    pub report: Result<MemberReport, NoReport>,
+    pub report: Result<MemberReport, MissingReportReason>,
     /// Why the report has only the node's status.
     pub incomplete: Option<String>,
     /// The node's clock, compared with the observer's.
@@ -33,7 +33,7 @@ pub struct NodeObservation {
 
 /// Why a node gave no report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NoReport {
+pub enum MissingReportReason {
     /// The node does not respond. The cause is `None` if the observer knows nothing more.
     Unreachable(Option<String>),
     /// A process on an empty volume waits at the node's address.
@@ -70,7 +70,7 @@ impl ClockOffset {
 impl NodeObservation {
     /// An observation without an address and a clock.
     #[must_use]
-    pub const fn new(node: NodeId, report: Result<MemberReport, NoReport>) -> Self {
+    pub const fn new(node: NodeId, report: Result<MemberReport, MissingReportReason>) -> Self {
         Self { node, address: None, report, incomplete: None, clock: None }
     }
 }
@@ -122,8 +122,8 @@ impl ClusterObservations {
         for member in &mut copy.members {
             match &mut member.report {
                 Ok(report) => report.peers.iter_mut().for_each(|peer| peer.connect_failure = None),
-                Err(NoReport::Unreachable(cause)) => *cause = None,
-                Err(NoReport::NotAdmitted) => {}
+                Err(MissingReportReason::Unreachable(cause)) => *cause = None,
+                Err(MissingReportReason::NotAdmitted) => {}
             }
         }
         copy

@@ -11,7 +11,7 @@ use crate::health::observation::ClusterObservations;
 /// Whether members may be removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a removal is safe, unsafe or undecided")]
-pub enum RemovalVerdict {
+pub enum MemberRemovalDecision {
     /// The remaining members have everything that the removed ones may have.
     Safe,
     /// No loss is known, but no remaining member has shown yet that it has all blocks, or which keys it has.
@@ -32,13 +32,13 @@ pub fn furthest_applied(seen: &ClusterObservations) -> LogIndex {
 ///
 /// Under writes, one member is always ahead of the others, so pass an earlier result of [`furthest_applied`].
 #[must_use]
-pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> RemovalVerdict {
-    let Some(view) = seen.view() else { return RemovalVerdict::Undecided };
+pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> MemberRemovalDecision {
+    let Some(view) = seen.view() else { return MemberRemovalDecision::Undecided };
     let (leaving, staying): (Vec<NodeId>, Vec<NodeId>) =
         view.members.iter().map(|member| member.node).partition(|node| removed.contains(node));
     // The leader refuses to remove all members.
     if leaving.is_empty() || staying.is_empty() {
-        return RemovalVerdict::Safe;
+        return MemberRemovalDecision::Safe;
     }
     let who = leaving.iter().map(|node| format!("node {node}")).collect::<Vec<_>>().join(" or ");
     let health = |node: NodeId| seen.report(node)?.health;
@@ -56,7 +56,7 @@ pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applie
     let unrepairable = |node: &NodeId| Some((*node, health(*node)?.unrepairable)).filter(|(_, blocks)| *blocks > 0);
     if !has_blocks && let Some((node, blocks)) = staying.iter().find_map(unrepairable) {
         let noun = if blocks == 1 { "block" } else { "blocks" };
-        return RemovalVerdict::LastCopy(format!(
+        return MemberRemovalDecision::LastCopy(format!(
             "{who} may have the last good copy of {blocks} {noun} that node {node} lacks"
         ));
     }
@@ -65,10 +65,12 @@ pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applie
     let mut known = view.clone();
     known.members.retain(|member| leaving.contains(&member.node) || reports_keys(&member.node));
     match first_and_count(&last_keys(seen, &known, &leaving)) {
-        Some(_) if staying.iter().any(|node| seen.is_up(*node) && !reports_keys(node)) => RemovalVerdict::Undecided,
-        Some(keys) => RemovalVerdict::LastCopy(format!("{who} may have the last copy of the key of {keys}")),
-        None if has_blocks && staying.iter().any(reports_keys) => RemovalVerdict::Safe,
-        None => RemovalVerdict::Undecided,
+        Some(_) if staying.iter().any(|node| seen.is_up(*node) && !reports_keys(node)) => {
+            MemberRemovalDecision::Undecided
+        }
+        Some(keys) => MemberRemovalDecision::LastCopy(format!("{who} may have the last copy of the key of {keys}")),
+        None if has_blocks && staying.iter().any(reports_keys) => MemberRemovalDecision::Safe,
+        None => MemberRemovalDecision::Undecided,
     }
 }
 

@@ -8,7 +8,7 @@ use crate::client::GroupStatus;
 use crate::health::diagnosis::{misses_packed_blocks, problems};
 use crate::health::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
 use crate::health::names::NodeNames;
-use crate::health::next_step::NextStep;
+use crate::health::next_step::RecommendedAction;
 use crate::health::observation::ClusterObservations;
 use crate::health::problem::{HealthProblem, ProblemKind, counted};
 use crate::health::quorum::{follows, is_quorum, reaches, spare_voters, voters};
@@ -24,7 +24,7 @@ pub struct HealthVerdict {
     pub problems: Vec<HealthProblem>,
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
-    step: Option<NextStep>,
+    step: Option<RecommendedAction>,
     /// The IPNS names without a key. They aren't among the problems, because [`ProblemKind`] is exhaustive.
     keyless: Vec<String>,
     /// A name that several IPNS keys have.
@@ -87,16 +87,18 @@ impl HealthVerdict {
             }
             Some(_) => HealthState::Degraded,
         };
-        let step = NextStep::after_split(seen)
-            .or_else(|| NextStep::after_undo(seen, &problems, leader.is_some()))
-            .or_else(|| NextStep::of(&problems, view));
+        let step = RecommendedAction::after_split(seen)
+            .or_else(|| RecommendedAction::after_undo(seen, &problems, leader.is_some()))
+            .or_else(|| RecommendedAction::of(&problems, view));
         let step = match step {
             // Missing keys come first: IPNS names expire, while an adoption can wait.
-            None | Some(NextStep::AdoptBucket) if !keyless.is_empty() => Some(NextStep::ImportKeys),
-            None if !damaged_keys.is_empty() => Some(NextStep::RepairKey),
-            None if key_conflict.is_some() => Some(NextStep::RenameKey),
+            None | Some(RecommendedAction::AdoptBucket) if !keyless.is_empty() => Some(RecommendedAction::ImportKeys),
+            None if !damaged_keys.is_empty() => Some(RecommendedAction::RepairKey),
+            None if key_conflict.is_some() => Some(RecommendedAction::RenameKey),
             // Waiting for a healthy cluster would only time out.
-            Some(NextStep::AwaitHealth) if !keyless.is_empty() || key_conflict.is_some() => Some(NextStep::CheckAgain),
+            Some(RecommendedAction::AwaitHealth) if !keyless.is_empty() || key_conflict.is_some() => {
+                Some(RecommendedAction::CheckAgain)
+            }
             step => step,
         };
         Self {
@@ -122,7 +124,7 @@ impl HealthVerdict {
 
     /// The value that [`next_step`](Self::next_step) puts into words.
     #[must_use]
-    pub const fn step(&self) -> Option<&NextStep> {
+    pub const fn step(&self) -> Option<&RecommendedAction> {
         self.step.as_ref()
     }
 

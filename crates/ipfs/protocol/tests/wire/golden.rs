@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use blockraft_types::frames::node::{self, NodeMessage, ReadIndex, RequesterState};
+use blockraft_types::frames::node::{self, NodeMessage, ReadIndex, ReadRequesterState};
 use blockraft_types::{GroupId, LogIndex, Term};
 use bytes::Bytes;
 
@@ -30,7 +30,7 @@ fn the_bytes_of_a_version_never_change() {
 #[test]
 fn a_request_for_a_read_index_with_the_requesters_state_keeps_its_bytes() {
     let question = ReadIndex { group: GroupId(3), ticket: ticket() };
-    let state = RequesterState { term: Term(7), applied: LogIndex(9) };
+    let state = ReadRequesterState { term: Term(7), applied: LogIndex(9) };
     let frame = node::encode_with_state(question, state).unwrap();
     assert_eq!(hex(&frame), "625202011e00000000000000080305050505050505050505050505050505ef9b\nafcdf8acd191012a0709\n");
     let message = NodeMessage::ReadIndex(question);

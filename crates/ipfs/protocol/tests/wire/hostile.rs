@@ -1,7 +1,7 @@
 //! Any bytes give a value or an error.
 
 use blockraft_types::frames::frame::PRELUDE_BYTES;
-use blockraft_types::frames::{DecodeError, FrameKind, Prelude, node};
+use blockraft_types::frames::{DecodeError, FrameKind, FramePrelude, node};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -31,7 +31,7 @@ fn bytes_behind_a_frame_are_refused() {
 fn bytes_behind_the_value_of_a_header_are_refused() {
     for (name, sample) in fixed() {
         let frame = sample.encode().unwrap();
-        let header_bytes = Prelude::decode(*frame.first_chunk().unwrap()).unwrap().header_bytes();
+        let header_bytes = FramePrelude::decode(*frame.first_chunk().unwrap()).unwrap().header_bytes();
         let mut longer = frame.to_vec();
         longer.insert(PRELUDE_BYTES + header_bytes as usize, 0);
         longer[4..8].copy_from_slice(&(header_bytes + 1).to_le_bytes());
@@ -91,7 +91,7 @@ fn an_announced_length_beyond_the_limit_is_refused_from_the_prelude_alone() {
             prelude[..4].copy_from_slice(&[b'b', b'R', kind.number(), kind.version()]);
             prelude[4..8].copy_from_slice(&header.to_le_bytes());
             prelude[8..].copy_from_slice(&body.to_le_bytes());
-            Prelude::decode(prelude)
+            FramePrelude::decode(prelude)
         };
         let header_max = limits.header_bytes_max.min(limits.frame_bytes_max - PRELUDE_BYTES as u32);
         let body_max = limits.body_bytes_max.min(limits.frame_bytes_max - PRELUDE_BYTES as u32);

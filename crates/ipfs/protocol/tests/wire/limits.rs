@@ -5,8 +5,8 @@ use blockraft_protocol::client::{BLOCKS_MAX, Operation, OperationResult, PutOutc
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
 use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, frame};
-use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch};
-use blockraft_types::{BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, Position, Term};
+use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, ReplicationStreamEpoch};
+use blockraft_types::{BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, LogIndex, Message, Position, Term};
 use bytes::Bytes;
 
 #[test]
@@ -87,11 +87,12 @@ fn append(entries: usize, body_bytes: usize) -> RaftMessage {
     let body = Bytes::from(vec![7; body_bytes]);
     let digest = BodyDigest::of(&body);
     let position = |number| Position { term: Term(1), index: LogIndex(number) };
-    let heads = (1..=entries as u64)
-        .map(|number| EntryHead::chained(prev_chain, position(number), EntryKind::Command, body_bytes as u32, digest));
+    let heads = (1..=entries as u64).map(|number| {
+        EntryMetadata::chained(prev_chain, position(number), EntryKind::Command, body_bytes as u32, digest)
+    });
     let message = Message::AppendEntries(AppendEntries {
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: Position::ZERO,
         prev_chain,
         heads: heads.collect(),

@@ -7,14 +7,14 @@ use blockraft_protocol::client::dag::{PinExtent, PinId};
 use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmFailureKind, SwarmOperation, SwarmResult};
 use blockraft_protocol::client::{
     AnyRequest, BucketOperation, BucketResult, DagChange, DagOperation, DagRequest, DagResponse, DagResult, DumpResult,
-    Histogram, InspectionRequest, InspectionResult, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms, PutProgress,
-    PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
+    Histogram, InspectionRequest, InspectionResult, OwnerUpdate, PinOptions, PinOwnerAndLifetime, PinRow, PinRows,
+    PutProgress, PutProgressRequest, PutStageDurations, PutStageLatencies, UnpinExtentFilter, UnpinOptions,
 };
 use blockraft_protocol::snapshot::{SnapshotRow, decode_rows, encode_rows};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::{DecodeError, EncodeError, Frame};
-use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, Sequence, SessionId};
+use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, SessionId, SessionSequenceNumber};
 use bytes::Bytes;
 
 #[test]
@@ -36,12 +36,13 @@ fn mutated_snapshot_rows_round_trip() {
 
 #[test]
 fn mutated_dag_requests_and_responses_round_trip() {
-    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
+    let request_id =
+        RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(SessionSequenceNumber(9));
     let mut update = OwnerUpdate::default();
     (update.quota, update.grant) = (Some(Some(9)), vec!["g".into()]);
     let changes = [
         DagChange::AddPinWith(root(), options(), terms()),
-        DagChange::RemovePins(root(), UnpinOptions::new(UnpinExtents::Both).named("n").if_pinned(root())),
+        DagChange::RemovePins(root(), UnpinOptions::new(UnpinExtentFilter::Both).named("n").if_pinned(root())),
         DagChange::SetOwner("o".into(), update),
         DagChange::EndImport(ImportId { opened: LogIndex(7), number: 2 }),
     ];
@@ -96,8 +97,8 @@ fn mutated_put_statistics_round_trip() {
     let request = PutProgressRequest { multihashes: vec![name()] };
     round_trips([request], PutProgressRequest::encode, PutProgressRequest::decode_parts);
     round_trips([PutProgress { delivered_bytes: Some(300) }], PutProgress::encode, PutProgress::decode_parts);
-    let stage = StageTimes { stage: "entry".into(), times: Histogram { counts: vec![0, 300, 1] } };
-    round_trips([PutTimes { stages: vec![stage] }], |times| times.encode(), PutTimes::decode_parts);
+    let stage = PutStageDurations { stage: "entry".into(), times: Histogram { counts: vec![0, 300, 1] } };
+    round_trips([PutStageLatencies { stages: vec![stage] }], |times| times.encode(), PutStageLatencies::decode_parts);
 }
 
 /// Mutates the headers of the samples, which have the same body, and corrects the length in the prelude.
@@ -132,8 +133,8 @@ fn options() -> PinOptions {
     PinOptions::default().named("n").with_meta("k", "v")
 }
 
-fn terms() -> PinTerms {
-    let mut terms = PinTerms::default();
+fn terms() -> PinOwnerAndLifetime {
+    let mut terms = PinOwnerAndLifetime::default();
     (terms.owner, terms.expires) = (Some("o".into()), Some(9));
     terms
 }

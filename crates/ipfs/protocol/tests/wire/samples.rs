@@ -6,23 +6,23 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_protocol::client::{
     BlockPresence, ChangeMembersOutcome, Connection, Consistency, DeleteOutcome, GetResult, GiveUpReason, GroupStatus,
     LeaderHint, ListCursor, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, OperationResult, PutOutcome,
-    QuorumReserve, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
+    QuorumSafetyMargin, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
 };
 use blockraft_types::frames::node::{
-    ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, HighWaterQuery,
-    HighWaterReply, NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
+    ChangeMembersReply, ChangeMembersRequest, ChangeMembersResult, ForwardReply, ForwardRequest, ForwardResult,
+    HighWaterQuery, HighWaterReply, NodeMessage, ProposalRejection, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
 use blockraft_types::frames::raft::RaftMessage;
 use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, node, raft};
 use blockraft_types::message::{
-    AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, ConflictHint, Heartbeat,
-    HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, RequestVote, RequestVoteReply, StreamEpoch,
-    TimeoutNow, VoteVerdict,
+    AppendEntries, AppendEntriesReply, AppendVerdict, CampaignId, CampaignReason, ConflictHint, ElectionPhase,
+    Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, ReplicationStreamEpoch, RequestVote,
+    RequestVoteReply, TimeoutNow, VoteVerdict,
 };
 use blockraft_types::{
-    BodyDigest, BootNonce, ChainDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex,
-    LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, RequestId, Role, Sequence,
-    SessionId, Term,
+    BodyDigest, BootNonce, ChainDigest, ClusterId, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex,
+    LostLogTail, Membership, MembershipChange, MembershipChangeRefusal, Message, NodeId, Position, RemoteRequestId,
+    RequestId, Role, SessionId, SessionSequenceNumber, Term,
 };
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
@@ -78,7 +78,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
         "request-vote",
         Message::RequestVote(RequestVote {
             term: Term(8),
-            ballot: Ballot::PreVote,
+            ballot: ElectionPhase::PreVote,
             campaign: CampaignId(2),
             reason: CampaignReason::Transfer,
             last: position,
@@ -89,7 +89,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
         "request-vote-reply",
         Message::RequestVoteReply(RequestVoteReply {
             term: Term(8),
-            ballot: Ballot::Vote,
+            ballot: ElectionPhase::Vote,
             campaign: CampaignId(2),
             verdict: VoteVerdict::Refused,
         }),
@@ -104,8 +104,9 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     raft("append-entries", append, bodies);
     let (probe, bodies) = append_entries(vec![]);
     raft("append-entries-probe", probe, bodies);
-    let reply =
-        |verdict| Message::AppendEntriesReply(AppendEntriesReply { term: Term(8), stream: StreamEpoch(4), verdict });
+    let reply = |verdict| {
+        Message::AppendEntriesReply(AppendEntriesReply { term: Term(8), stream: ReplicationStreamEpoch(4), verdict })
+    };
     raft("append-entries-reply-matched", reply(AppendVerdict::Matched { match_index: LogIndex(304) }), vec![]);
     let hint = ConflictHint { term: Some(Term(5)), first_index: LogIndex(250), last: position };
     raft("append-entries-reply-conflict", reply(AppendVerdict::Conflict { prev_index: LogIndex(300), hint }), vec![]);
@@ -130,7 +131,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
         vec![],
     );
     raft("timeout-now", Message::TimeoutNow(TimeoutNow { term: Term(8), last: position }), vec![]);
-    let (term, stream) = (Term(8), StreamEpoch(4));
+    let (term, stream) = (Term(8), ReplicationStreamEpoch(4));
     let offer = InstallSnapshot { term, stream, least: position, least_chain: ChainDigest::from_bytes([6; 16]) };
     raft("install-snapshot", Message::InstallSnapshot(offer), vec![]);
     let reply = InstallSnapshotReply { term, stream, last: position };
@@ -139,18 +140,18 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     let mut node = |name: &str, message| samples.push((format!("node-{name}"), Sample::Node(message)));
     let (group, ticket) = (GroupId(3), ticket());
     let commands = Bytes::from_static(b"commands");
-    node("forward", NodeMessage::Forward(Forward { group, ticket, term: Term(8), commands }));
+    node("forward", NodeMessage::Forward(ForwardRequest { group, ticket, term: Term(8), commands }));
     let forward_reply = |result| NodeMessage::ForwardReply(ForwardReply { group, ticket, result });
     let outcomes = Bytes::from_static(b"outcomes");
     node("forward-reply-committed", forward_reply(ForwardResult::Committed { position, outcomes }));
     let refused = |reason, leader| forward_reply(ForwardResult::NotProposed { reason, leader });
-    node("forward-reply-not-leader", refused(NotProposed::NotLeader, Some(NodeId(2))));
-    node("forward-reply-other-term", refused(NotProposed::OtherTerm { term: Term(9) }, None));
-    node("forward-reply-transferring", refused(NotProposed::Transferring, None));
-    node("forward-reply-overloaded", refused(NotProposed::Overloaded, None));
-    node("forward-reply-disk-full", refused(NotProposed::DiskFull, None));
-    node("forward-reply-stopping", refused(NotProposed::Stopping, None));
-    node("forward-reply-invalid", refused(NotProposed::Invalid, None));
+    node("forward-reply-not-leader", refused(ProposalRejection::NotLeader, Some(NodeId(2))));
+    node("forward-reply-other-term", refused(ProposalRejection::OtherTerm { term: Term(9) }, None));
+    node("forward-reply-transferring", refused(ProposalRejection::Transferring, None));
+    node("forward-reply-overloaded", refused(ProposalRejection::Overloaded, None));
+    node("forward-reply-disk-full", refused(ProposalRejection::DiskFull, None));
+    node("forward-reply-stopping", refused(ProposalRejection::Stopping, None));
+    node("forward-reply-invalid", refused(ProposalRejection::Invalid, None));
     node("forward-reply-unknown", forward_reply(ForwardResult::Unknown));
     node("read-index", NodeMessage::ReadIndex(ReadIndex { group, ticket }));
     let read_reply = |result| NodeMessage::ReadIndexReply(ReadIndexReply { group, ticket, result });
@@ -161,7 +162,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
 
     let incarnation = Incarnation::from_bytes([4; 16]);
     let mut change =
-        |name: &str, change| node(name, NodeMessage::ChangeMembers(ChangeMembers { group, ticket, change }));
+        |name: &str, change| node(name, NodeMessage::ChangeMembers(ChangeMembersRequest { group, ticket, change }));
     let add = |address| MembershipChange::AddLearner { node: NodeId(4), incarnation, address };
     change("change-members-add", add(Some("10.0.0.4:4001".to_owned())));
     change("change-members-add-nowhere", add(None));
@@ -177,20 +178,23 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     reply("unknown", ChangeMembersResult::Unknown);
     let id = NodeId(4);
     for (name, refusal) in [
-        ("not-leader", ChangeRefusal::NotLeader { leader: Some(id) }),
-        ("transferring", ChangeRefusal::Transferring { to: id }),
-        ("term-not-settled", ChangeRefusal::TermNotSettled),
-        ("in-progress", ChangeRefusal::InProgress { index: LogIndex(301) }),
-        ("other-incarnation", ChangeRefusal::OtherIncarnation { node: id }),
-        ("id-used", ChangeRefusal::IdUsed { node: id, next: NodeId(9) }),
-        ("address-too-long", ChangeRefusal::AddressTooLong { node: id }),
-        ("not-a-member", ChangeRefusal::NotAMember { node: id }),
-        ("contradiction", ChangeRefusal::Contradiction { node: id }),
-        ("not-caught-up", ChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) }),
-        ("no-voters", ChangeRefusal::NoVoters),
-        ("too-many", ChangeRefusal::TooManyMembers),
-        ("quorum-silent", ChangeRefusal::QuorumSilent),
-        ("nothing-to-revert", ChangeRefusal::NothingToRevert),
+        ("not-leader", MembershipChangeRefusal::NotLeader { leader: Some(id) }),
+        ("transferring", MembershipChangeRefusal::Transferring { to: id }),
+        ("term-not-settled", MembershipChangeRefusal::TermNotSettled),
+        ("in-progress", MembershipChangeRefusal::InProgress { index: LogIndex(301) }),
+        ("other-incarnation", MembershipChangeRefusal::OtherIncarnation { node: id }),
+        ("id-used", MembershipChangeRefusal::IdUsed { node: id, next: NodeId(9) }),
+        ("address-too-long", MembershipChangeRefusal::AddressTooLong { node: id }),
+        ("not-a-member", MembershipChangeRefusal::NotAMember { node: id }),
+        ("contradiction", MembershipChangeRefusal::Contradiction { node: id }),
+        (
+            "not-caught-up",
+            MembershipChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) },
+        ),
+        ("no-voters", MembershipChangeRefusal::NoVoters),
+        ("too-many", MembershipChangeRefusal::TooManyMembers),
+        ("quorum-silent", MembershipChangeRefusal::QuorumSilent),
+        ("nothing-to-revert", MembershipChangeRefusal::NothingToRevert),
     ] {
         reply(name, ChangeMembersResult::Refused(refusal));
     }
@@ -217,7 +221,8 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     request("status", Operation::Status);
     request("change-members", Operation::ChangeMembers(add(Some("10.0.0.4:4001".to_owned()))));
     let session = SessionId { opened: LogIndex(300), number: 2 };
-    let request_id = RequestId { session, sequence: Sequence(301), first_unanswered: Sequence(299) };
+    let request_id =
+        RequestId { session, sequence: SessionSequenceNumber(301), first_unanswered: SessionSequenceNumber(299) };
     request("open-session", Operation::OpenSession);
     request("put-in-session", Operation::PutInSession { request_id, blocks: blocks.to_vec() });
     request("delete-in-session", Operation::DeleteInSession { request_id, multihashes: multihashes.clone() });
@@ -250,12 +255,12 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     );
     operation_result("status", OperationResult::Status(status()));
     operation_result("session-opened", OperationResult::SessionOpened { session });
-    let refusal = ChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) };
+    let refusal = MembershipChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) };
     for (name, outcome) in [
         ("already-so", ChangeMembersOutcome::AlreadySo),
         ("changed", ChangeMembersOutcome::Changed),
         ("not-yet", ChangeMembersOutcome::NotYet { refusal: Some(refusal) }),
-        ("refused", ChangeMembersOutcome::Refused { refusal: ChangeRefusal::NoVoters }),
+        ("refused", ChangeMembersOutcome::Refused { refusal: MembershipChangeRefusal::NoVoters }),
     ] {
         operation_result(&format!("change-members-{name}"), OperationResult::ChangeMembers { outcome });
     }
@@ -379,7 +384,11 @@ fn random_request(rng: &mut SampleRng) -> Request {
     let count = rng.below(20);
     let multihashes = (0..count).map(|_| rng.multihash()).collect();
     let session = SessionId { opened: LogIndex(rng.number()), number: rng.number() as u32 };
-    let request_id = RequestId { session, sequence: Sequence(rng.number()), first_unanswered: Sequence(rng.number()) };
+    let request_id = RequestId {
+        session,
+        sequence: SessionSequenceNumber(rng.number()),
+        first_unanswered: SessionSequenceNumber(rng.number()),
+    };
     let operation = match rng.below(7) {
         0 | 5 => {
             let block = |_| UnverifiedBlock { multihash: rng.multihash(), bytes: rng.bytes(300) };
@@ -442,14 +451,14 @@ fn append_entries(entries: Vec<(EntryKind, Bytes)>) -> (Message, Vec<Bytes>) {
     let (mut chain, mut heads, mut bodies) = (prev_chain, Vec::new(), Vec::new());
     for (number, (kind, body)) in entries.into_iter().enumerate() {
         let entry_position = position(8, 301 + number as u64);
-        let head = EntryHead::chained(chain, entry_position, kind, body.len() as u32, BodyDigest::of(&body));
+        let head = EntryMetadata::chained(chain, entry_position, kind, body.len() as u32, BodyDigest::of(&body));
         chain = head.chain;
         heads.push(head);
         bodies.push(body);
     }
     let message = AppendEntries {
         term: Term(8),
-        stream: StreamEpoch(4),
+        stream: ReplicationStreamEpoch(4),
         prev: position(7, 300),
         prev_chain,
         heads,
@@ -490,19 +499,23 @@ fn status() -> NodeStatus {
             leader: Some(NodeId(1)),
             log_first: LogIndex(250),
             log_last: position(8, 304),
-            lost_tail: Some(LostTail { term: Term(7), index: LogIndex(306) }),
+            lost_tail: Some(LostLogTail { term: Term(7), index: LogIndex(306) }),
             commit_index: LogIndex(303),
             last_applied: position(8, 302),
             blocks: 12,
             block_bytes: 3_145_728,
-            reserve: Some(QuorumReserve::Short { far: vec![NodeId(2)] }),
+            reserve: Some(QuorumSafetyMargin::Short { far: vec![NodeId(2)] }),
             members: vec![member(1, Connection::Itself), member(2, Connection::Up), member(3, Connection::Down)],
         }],
     }
 }
 
-pub(crate) fn ticket() -> RemoteTicket {
-    RemoteTicket { incarnation: Incarnation::from_bytes([5; 16]), boot: BootNonce(0x0123_4567_89ab_cdef), counter: 42 }
+pub(crate) fn ticket() -> RemoteRequestId {
+    RemoteRequestId {
+        incarnation: Incarnation::from_bytes([5; 16]),
+        boot: BootNonce(0x0123_4567_89ab_cdef),
+        counter: 42,
+    }
 }
 
 fn address() -> SocketAddr {

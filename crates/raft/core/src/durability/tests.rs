@@ -1,21 +1,21 @@
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, PersistNumber, PersistReceipt, PersistTicket,
-    Position, Term,
+    BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, LogIndex, PersistBatchNumber, PersistReceipt,
+    PersistTicket, Position, Term,
 };
 
-use super::{Durability, NextBatch, UnexpectedReceipt};
-use crate::{Config, LogPoint, Options};
+use super::{NextPersistBatch, PersistTracker, UnexpectedPersistReceipt};
+use crate::{Config, Options, PositionWithDigest};
 
-fn head(term: u64, index: u64) -> EntryHead {
+fn head(term: u64, index: u64) -> EntryMetadata {
     let position = Position { term: Term(term), index: LogIndex(index) };
-    EntryHead::chained(ChainDigest::from_bytes([0; 16]), position, EntryKind::Blank, 0, BodyDigest::of(&[]))
+    EntryMetadata::chained(ChainDigest::from_bytes([0; 16]), position, EntryKind::Blank, 0, BodyDigest::of(&[]))
 }
 
-fn empty() -> Durability {
-    Durability::new(Config::default(), GroupId(1), LogIndex(0))
+fn empty() -> PersistTracker {
+    PersistTracker::new(Config::default(), GroupId(1), LogIndex(0))
 }
 
-fn receipt(batch: NextBatch) -> PersistReceipt {
+fn receipt(batch: NextPersistBatch) -> PersistReceipt {
     batch.ticket.redeem()
 }
 
@@ -27,8 +27,8 @@ fn a_receipt_proves_what_its_batch_and_those_before_it_hold() {
     durability.append([head(1, 2)]);
     let second = durability.take_next().expect("a batch");
     durability.append([head(1, 3)]);
-    assert_eq!(durability.entry_waits_for(LogIndex(2)), Some(PersistNumber(2)));
-    assert_eq!(durability.entry_waits_for(LogIndex(3)), Some(PersistNumber(3)));
+    assert_eq!(durability.entry_waits_for(LogIndex(2)), Some(PersistBatchNumber(2)));
+    assert_eq!(durability.entry_waits_for(LogIndex(3)), Some(PersistBatchNumber(3)));
 
     assert_eq!(durability.confirm(receipt(second)), Ok(()));
     assert_eq!(durability.durable_index(), LogIndex(2));
@@ -75,7 +75,7 @@ fn term_and_vote_wait_for_the_batch_that_carries_the_newest_of_them() {
     durability.change_hard_state();
     durability.append([head(1, 1)]);
     assert_eq!(durability.confirm(receipt(first)), Ok(()));
-    assert_eq!(durability.hard_state_waits_for(), Some(PersistNumber(2)));
+    assert_eq!(durability.hard_state_waits_for(), Some(PersistBatchNumber(2)));
     let second = durability.take_next().expect("a batch");
     assert!(second.carries_hard_state);
     assert_eq!(durability.confirm(receipt(second)), Ok(()));
@@ -86,7 +86,7 @@ fn term_and_vote_wait_for_the_batch_that_carries_the_newest_of_them() {
 #[test]
 fn what_comes_while_the_disk_is_busy_joins_one_batch() {
     let config = Config::new(Options { persists_inflight_max: 1, ..Options::default() }).expect("fits together");
-    let mut durability = Durability::new(config, GroupId(1), LogIndex(0));
+    let mut durability = PersistTracker::new(config, GroupId(1), LogIndex(0));
     durability.append([head(1, 1)]);
     let first = durability.take_next().expect("a batch");
     for index in 2..9 {
@@ -106,7 +106,7 @@ fn what_becomes_durable_of_a_replaced_log_stays_promised() {
     durability.append([head(1, 2)]);
     durability.append([head(1, 3)]);
     let second = durability.take_next().expect("a batch");
-    let point = LogPoint { position: head(1, 9).position, chain: head(1, 9).chain };
+    let point = PositionWithDigest { position: head(1, 9).position, chain: head(1, 9).chain };
     durability.reset(point, LogIndex(1));
     assert_eq!(durability.kept_index(), LogIndex(1));
     // An observer that hears now that entry 3 is durable must not hear the opposite later.
@@ -120,10 +120,10 @@ fn a_receipt_of_another_group_or_of_no_batch_is_strange() {
     let mut durability = empty();
     durability.append([head(1, 1)]);
     let batch = durability.take_next().expect("a batch");
-    let foreign = PersistTicket::new(GroupId(2), PersistNumber(1)).redeem();
-    let future = PersistTicket::new(GroupId(1), PersistNumber(2)).redeem();
-    assert_eq!(durability.confirm(foreign), Err(UnexpectedReceipt));
-    assert_eq!(durability.confirm(future), Err(UnexpectedReceipt));
+    let foreign = PersistTicket::new(GroupId(2), PersistBatchNumber(1)).redeem();
+    let future = PersistTicket::new(GroupId(1), PersistBatchNumber(2)).redeem();
+    assert_eq!(durability.confirm(foreign), Err(UnexpectedPersistReceipt));
+    assert_eq!(durability.confirm(future), Err(UnexpectedPersistReceipt));
     assert_eq!(durability.durable_index(), LogIndex(0));
     assert_eq!(durability.confirm(receipt(batch)), Ok(()));
 }

@@ -1,9 +1,9 @@
 use blockraft_types::message::CampaignId;
-use blockraft_types::{Incarnation, Membership, NodeId, PersistNumber};
+use blockraft_types::{Incarnation, Membership, NodeId, PersistBatchNumber};
 
 use super::ElectionTiming;
 use crate::quorum::VoterSet;
-use crate::{Config, TimeoutBasis};
+use crate::{Config, ElectionTimeoutBasis};
 
 const ME: NodeId = NodeId(1);
 const NEAR: NodeId = NodeId(2);
@@ -48,10 +48,10 @@ fn a_response_to_an_earlier_campaign_is_timed_from_its_own_beginning() {
 #[test]
 fn a_slow_disk_makes_elections_long() {
     let mut election_timing = ElectionTiming::new(&Config::default());
-    election_timing.issued(PersistNumber(1));
+    election_timing.issued(PersistBatchNumber(1));
     pass(&mut election_timing, 40);
-    election_timing.issued(PersistNumber(2));
-    election_timing.persisted(PersistNumber(2));
+    election_timing.issued(PersistBatchNumber(2));
+    election_timing.persisted(PersistBatchNumber(2));
     assert_eq!(election_ticks(&election_timing), 40, "the first batch is the one that is timed");
 }
 
@@ -61,10 +61,10 @@ fn no_pause_counts_for_ever_and_model_checkers_measure_nothing() {
     election_timing.on_response(FAR, u32::MAX);
     assert_eq!(election_ticks(&election_timing), Config::default().measured_ticks_max());
 
-    let mut timeless = ElectionTiming::new(&Config::default().with_timeouts(TimeoutBasis::Configured));
+    let mut timeless = ElectionTiming::new(&Config::default().with_timeouts(ElectionTimeoutBasis::Configured));
     let before = timeless.clone();
     timeless.asked(CampaignId(1));
-    timeless.issued(PersistNumber(1));
+    timeless.issued(PersistBatchNumber(1));
     pass(&mut timeless, 40);
     assert_eq!(timeless, before);
 }

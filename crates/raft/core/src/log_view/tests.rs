@@ -1,12 +1,12 @@
 use std::vec::Vec;
 
 use blockraft_types::{
-    BodyDigest, ChainDigest, ClusterId, EntryHead, EntryKind, GroupId, LogIndex, Membership, Position, Term,
+    BodyDigest, ChainDigest, ClusterId, EntryKind, EntryMetadata, GroupId, LogIndex, Membership, Position, Term,
 };
 use proptest::prelude::*;
 
 use super::LogView;
-use crate::LogPoint;
+use crate::PositionWithDigest;
 
 #[derive(Clone, Debug)]
 enum Change {
@@ -29,15 +29,15 @@ fn change() -> impl Strategy<Value = Change> {
 /// The log kept naively: every head since the beginning.
 struct Model {
     genesis: ChainDigest,
-    heads: Vec<EntryHead>,
+    heads: Vec<EntryMetadata>,
     anchor: u64,
 }
 
 impl Model {
-    fn point(&self, index: u64) -> LogPoint {
+    fn point(&self, index: u64) -> PositionWithDigest {
         match index.checked_sub(1).and_then(|at| self.heads.get(at as usize)) {
-            Some(head) => LogPoint { position: head.position, chain: head.chain },
-            None => LogPoint { position: Position::ZERO, chain: self.genesis },
+            Some(head) => PositionWithDigest { position: head.position, chain: head.chain },
+            None => PositionWithDigest { position: Position::ZERO, chain: self.genesis },
         }
     }
 
@@ -63,10 +63,10 @@ proptest! {
         for change in changes {
             match change {
                 Change::Append { term_step, body_bytes } => {
-                    let LogPoint { position, chain } = model.point(model.last());
+                    let PositionWithDigest { position, chain } = model.point(model.last());
                     let position = Position { term: Term(position.term.0.max(1) + term_step), index: position.index.next() };
                     let head =
-                        EntryHead::chained(chain, position, EntryKind::Command, body_bytes, BodyDigest::of(&[]));
+                        EntryMetadata::chained(chain, position, EntryKind::Command, body_bytes, BodyDigest::of(&[]));
                     view.append(core::slice::from_ref(&head));
                     model.heads.push(head);
                 }

@@ -1,15 +1,15 @@
 use alloc::vec::Vec;
 
-use blockraft_types::message::{AppendEntriesReply, AppendVerdict, HeartbeatReply, ReadRound, StreamEpoch};
-use blockraft_types::{GroupId, LogIndex, Message, NodeId, PersistNumber, Term};
+use blockraft_types::message::{AppendEntriesReply, AppendVerdict, HeartbeatReply, ReadRound, ReplicationStreamEpoch};
+use blockraft_types::{GroupId, LogIndex, Message, NodeId, PersistBatchNumber, Term};
 
 use super::Outbox;
 use crate::ready::Ready;
-use crate::sealed::SealedMessage;
+use crate::sealed::MessageAwaitingPersist;
 
 fn matched(term: u64, match_index: u64) -> Message {
     let verdict = AppendVerdict::Matched { match_index: LogIndex(match_index) };
-    Message::AppendEntriesReply(AppendEntriesReply { term: Term(term), stream: StreamEpoch(1), verdict })
+    Message::AppendEntriesReply(AppendEntriesReply { term: Term(term), stream: ReplicationStreamEpoch(1), verdict })
 }
 
 fn heartbeat_reply(term: u64) -> Message {
@@ -23,13 +23,13 @@ fn heartbeat_reply(term: u64) -> Message {
 fn sealed(messages: &[Message]) -> usize {
     let mut outbox = Outbox::default();
     for message in messages {
-        outbox.seal(GroupId(0), PersistNumber(3), PersistNumber(2), NodeId(1), message.clone());
+        outbox.seal(GroupId(0), PersistBatchNumber(3), PersistBatchNumber(2), NodeId(1), message.clone());
     }
-    assert!(take_sealed(&mut outbox, PersistNumber(2)).is_empty());
-    take_sealed(&mut outbox, PersistNumber(3)).len()
+    assert!(take_sealed(&mut outbox, PersistBatchNumber(2)).is_empty());
+    take_sealed(&mut outbox, PersistBatchNumber(3)).len()
 }
 
-fn take_sealed(outbox: &mut Outbox, issued: PersistNumber) -> Vec<SealedMessage> {
+fn take_sealed(outbox: &mut Outbox, issued: PersistBatchNumber) -> Vec<MessageAwaitingPersist> {
     let mut ready = Ready::default();
     outbox.hand_out(issued, &mut ready);
     ready.sealed
@@ -47,8 +47,8 @@ fn what_waits_for_a_busy_disk_is_bounded_by_what_still_matters() {
 fn a_sealed_message_waits_for_its_batch() {
     let mut outbox = Outbox::default();
     outbox.send(NodeId(1), heartbeat_reply(1));
-    outbox.seal(GroupId(0), PersistNumber(1), PersistNumber(0), NodeId(1), matched(1, 1));
+    outbox.seal(GroupId(0), PersistBatchNumber(1), PersistBatchNumber(0), NodeId(1), matched(1, 1));
     assert_eq!(outbox.messages.len(), 1);
-    assert!(take_sealed(&mut outbox, PersistNumber(0)).is_empty());
-    assert_eq!(take_sealed(&mut outbox, PersistNumber(1)).len(), 1);
+    assert!(take_sealed(&mut outbox, PersistBatchNumber(0)).is_empty());
+    assert_eq!(take_sealed(&mut outbox, PersistBatchNumber(1)).len(), 1);
 }

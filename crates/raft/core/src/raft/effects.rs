@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use blockraft_types::EntryHead;
+use blockraft_types::EntryMetadata;
 
 use crate::append_range::AppendRange;
 use crate::raft::{Raft, RoleState};
@@ -59,7 +59,7 @@ impl Raft {
     /// Takes the buffer of [`PersistBatch::heads`](crate::PersistBatch::heads) back for the next batch, and drops its content.
     ///
     /// Call it before the next proposal or append: a batch that has begun keeps its own buffer.
-    pub fn recycle_heads(&mut self, heads: Vec<EntryHead>) {
+    pub fn recycle_heads(&mut self, heads: Vec<EntryMetadata>) {
         self.member.durability.recycle(heads);
     }
 

@@ -2,13 +2,13 @@
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use crate::log_point::LogPoint;
+use crate::log_point::PositionWithDigest;
 use crate::raft::Raft;
 
 impl Raft {
     /// The point before the first entry, up to which the log is compacted.
     #[must_use]
-    pub const fn anchor(&self) -> LogPoint {
+    pub const fn anchor(&self) -> PositionWithDigest {
         self.member.log.anchor()
     }
 
@@ -20,8 +20,8 @@ impl Raft {
 
     /// The position and digest of the entry at `index`. The core keeps the digests from about the commit index on.
     #[must_use]
-    pub fn point_at(&self, index: LogIndex) -> Option<LogPoint> {
+    pub fn point_at(&self, index: LogIndex) -> Option<PositionWithDigest> {
         let position = Position { term: self.term_at(index)?, index };
-        Some(LogPoint { position, chain: self.member.log.chain_at(index)? })
+        Some(PositionWithDigest { position, chain: self.member.log.chain_at(index)? })
     }
 }

@@ -1,9 +1,9 @@
 use std::collections::BTreeSet;
 
-use blockraft_types::{ChangeRefusal, Incarnation, Membership, MembershipChange, NodeId};
+use blockraft_types::{Incarnation, Membership, MembershipChange, MembershipChangeRefusal, NodeId};
 use proptest::prelude::*;
 
-use super::{ChangePlan, left, plan, reverted};
+use super::{MembershipChangePlan, left, plan, reverted};
 
 fn incarnation(node: u64) -> Incarnation {
     Incarnation::from_bytes([node as u8; 16])
@@ -22,8 +22,8 @@ fn reconfigure(promote: &[u64], remove: &[u64]) -> MembershipChange {
 
 fn next(current: &Membership, change: &MembershipChange) -> Membership {
     match plan(current, change).expect("the change makes sense") {
-        ChangePlan::Next(next) => next,
-        ChangePlan::AlreadySo => panic!("it changes something"),
+        MembershipChangePlan::Next(next) => next,
+        MembershipChangePlan::AlreadySo => panic!("it changes something"),
     }
 }
 
@@ -63,8 +63,8 @@ fn a_member_gets_another_address_in_one_step() {
     let before = of(&[1, 2, 3], &[]);
     let there = next(&before, &at(Some("10.0.0.2:4001")));
     assert_eq!((&there.voters, there.is_joint()), (&before.voters, false));
-    assert_eq!(plan(&there, &at(Some("10.0.0.2:4001"))), Ok(ChangePlan::AlreadySo));
-    assert_eq!(plan(&there, &at(None)), Ok(ChangePlan::AlreadySo), "who names no address means no other one");
+    assert_eq!(plan(&there, &at(Some("10.0.0.2:4001"))), Ok(MembershipChangePlan::AlreadySo));
+    assert_eq!(plan(&there, &at(None)), Ok(MembershipChangePlan::AlreadySo), "who names no address means no other one");
     let moved = next(&there, &at(Some("10.0.0.9:4001")));
     assert_eq!(moved.addresses.get(&NodeId(2)).map(|address| &**address), Some("10.0.0.9:4001"));
 }
@@ -77,7 +77,7 @@ fn a_group_is_bounded() {
     for node in 2..=16 {
         membership = next(&membership, &add(node));
     }
-    assert_eq!(plan(&membership, &add(17)), Err(ChangeRefusal::TooManyMembers));
+    assert_eq!(plan(&membership, &add(17)), Err(MembershipChangeRefusal::TooManyMembers));
 }
 
 proptest! {
@@ -89,7 +89,7 @@ proptest! {
         let list = |set: &BTreeSet<u64>| set.iter().copied().collect::<std::vec::Vec<_>>();
         let current = of(&list(&voters), &list(&learners));
         let change = reconfigure(&list(&promote), &list(&remove));
-        if let Ok(ChangePlan::Next(next)) = plan(&current, &change) {
+        if let Ok(MembershipChangePlan::Next(next)) = plan(&current, &change) {
             let joined: BTreeSet<u64> = voters.union(&promote).copied().collect();
             let expected: BTreeSet<u64> = joined.difference(&remove).copied().collect();
             prop_assert_eq!(next.voters.keys().map(|node| node.0).collect::<BTreeSet<_>>(), expected);
@@ -104,7 +104,7 @@ proptest! {
                 prop_assert_eq!(settled.is_removed(NodeId(*node)), remove.contains(node));
             }
             prop_assert!(settled.voters.keys().all(|node| !settled.learners.contains_key(node)));
-            prop_assert_eq!(plan(&settled, &change), Ok(ChangePlan::AlreadySo));
+            prop_assert_eq!(plan(&settled, &change), Ok(MembershipChangePlan::AlreadySo));
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Members after a disk lost data, after a crash at a bad moment, and among liars.
 
-use blockraft_types::message::{Ballot, CampaignId, Heartbeat, ReadRound, RequestVoteReply, VoteVerdict};
+use blockraft_types::message::{CampaignId, ElectionPhase, Heartbeat, ReadRound, RequestVoteReply, VoteVerdict};
 use blockraft_types::{
-    BodyDigest, EntryHead, EntryKind, HardState, LogIndex, Membership, Message, NodeId, Position, Role, Term,
+    BodyDigest, EntryKind, EntryMetadata, HardState, LogIndex, Membership, Message, NodeId, Position, Role, Term,
 };
 
 use super::cluster::voters;
 use super::solo::{OTHER, PEER, SELF, Solo, append};
-use crate::{Config, Input, LogPoint, Raft};
+use crate::{Config, Input, PositionWithDigest, Raft};
 
 const fn heartbeat(term: u64, commit: u64) -> Message {
     let commit = LogIndex(commit);
@@ -45,7 +45,7 @@ pub(super) fn what_a_leader_has_proven_outlives_a_campaign_in_its_term() {
 pub(super) fn a_term_that_is_known_by_a_snapshot_alone_is_written_down() {
     let mut member = Solo::new(5, &[]);
     let position = Position { term: Term(6), index: LogIndex(10) };
-    member.log.anchor = LogPoint { position, ..member.log.anchor };
+    member.log.anchor = PositionWithDigest { position, ..member.log.anchor };
     let hard_state = HardState { term: Term(6), voted_for: None };
     let restored = crate::RestoredState { hard_state, ..member.log.restored(SELF, LogIndex(10)) };
     member.raft = Raft::new(member.config, 3, restored).expect("a sound log");
@@ -61,7 +61,7 @@ pub(super) fn nobody_leads_by_votes_that_it_has_not_asked_for() {
     while member.raft.role() != Role::Candidate {
         member.step_unpersisted(Input::Tick);
         for from in [PEER, OTHER] {
-            for (ballot, term) in [(Ballot::PreVote, 2), (Ballot::Vote, 2)] {
+            for (ballot, term) in [(ElectionPhase::PreVote, 2), (ElectionPhase::Vote, 2)] {
                 for campaign in (0..5).map(CampaignId) {
                     let verdict = VoteVerdict::Granted;
                     let reply = RequestVoteReply { term: Term(term), ballot, campaign, verdict };
@@ -85,7 +85,7 @@ pub(super) fn who_goes_on_alone_speaks_to_none_of_those_whom_it_lost() {
     let position = Position { term: Term(1), index: last.position.index.next() };
     let alone = Membership { removed_through: Some(NodeId(4)), ..voters([1]) };
     let kind = EntryKind::Membership(alone.into());
-    member.log.heads.push(EntryHead::chained(last.chain, position, kind, 0, BodyDigest::of(&[])));
+    member.log.heads.push(EntryMetadata::chained(last.chain, position, kind, 0, BodyDigest::of(&[])));
     let mut member = member.restarted();
     while member.raft.commit_index() <= position.index {
         member.tick(1);
@@ -101,7 +101,7 @@ pub(super) fn who_went_on_alone_acknowledges_nothing_to_those_whom_it_removed() 
     let mut member = Solo::of(alone, Config::default(), 5, &[]);
     let genesis = member.log.anchor;
     let position = Position { term: Term(5), index: LogIndex(10) };
-    member.log.anchor = LogPoint { position, ..genesis };
+    member.log.anchor = PositionWithDigest { position, ..genesis };
     let mut member = member.restarted_at(position.index);
     member.hear(PEER, Message::AppendEntries(append(genesis, 6, &[1, 1], &[6], 0)));
     let said = member.take_said();

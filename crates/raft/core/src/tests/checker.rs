@@ -5,7 +5,7 @@ use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 use super::cluster::Cluster;
 use super::configurations::{Step, is_quorum};
 use super::node::Node;
-use crate::{AlarmConclusion, LogPoint};
+use crate::{AlarmDamageKind, PositionWithDigest};
 
 impl Cluster {
     /// An acknowledged entry is durable and equal to the leader's.
@@ -94,7 +94,7 @@ impl Cluster {
         for (node, alarm) in &self.alarms {
             assert_eq!(
                 alarm.proves(),
-                AlarmConclusion::Nothing,
+                AlarmDamageKind::Nothing,
                 "{node:?} raised {alarm:?} although every disk is sound"
             );
         }
@@ -142,7 +142,7 @@ impl Cluster {
     }
 
     /// The naive rule: more than half of every half of the configuration holds the entry on disk.
-    pub(super) fn is_durable_on_quorum(&self, membership: &Membership, point: LogPoint) -> bool {
+    pub(super) fn is_durable_on_quorum(&self, membership: &Membership, point: PositionWithDigest) -> bool {
         let holds = |node: NodeId| {
             // Entries lost by a disk count as long as the member gives no vote.
             let images = self.nodes[&node].forgotten.iter().chain([&self.nodes[&node].disk]);

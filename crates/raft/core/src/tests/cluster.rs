@@ -8,20 +8,22 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 
-use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
+use blockraft_types::message::{AppendVerdict, ElectionPhase, VoteVerdict};
 use blockraft_types::{
-    BodyDigest, ChainDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex,
-    Membership, MembershipChange, Message, NodeId, Position, Role, Term,
+    BodyDigest, ChainDigest, ClusterId, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex,
+    Membership, MembershipChange, MembershipChangeRefusal, Message, NodeId, Position, Role, Term,
 };
 
 use super::configurations::{Configurations, is_quorum};
 use super::image::Image;
 use super::node::{Node, Write};
 use super::transcript;
-use crate::ready::{ChangeOutcome, CommittedRange, OutgoingMessage, PersistBatch, ProposalRefusal, ReadRefusal, Ready};
+use crate::ready::{
+    CommittedRange, MembershipChangeOutcome, OutgoingMessage, PersistBatch, ProposalRefusal, ReadRefusal, Ready,
+};
 use crate::{
-    Alarm, AppendRange, BodyHead, ChangeTicket, Config, Input, LogPoint, ProposalTicket, Raft, ReadTicket, Snapshot,
-    SnapshotOffer,
+    AppendRange, BodySizeAndDigest, Config, ConsensusAlarm, Input, MembershipChangeTicket, PositionWithDigest,
+    ProposalTicket, Raft, ReadTicket, Snapshot, SnapshotOffer,
 };
 
 /// A message on its way.
@@ -57,8 +59,8 @@ pub(super) struct Cluster {
     pub(super) refused_reads: Vec<(ReadTicket, ReadRefusal)>,
     pub(super) accepted: BTreeMap<ProposalTicket, LogIndex>,
     pub(super) refused: Vec<(ProposalTicket, ProposalRefusal)>,
-    pub(super) changes: BTreeMap<ChangeTicket, Result<ChangeOutcome, ChangeRefusal>>,
-    pub(super) alarms: Vec<(NodeId, Alarm)>,
+    pub(super) changes: BTreeMap<MembershipChangeTicket, Result<MembershipChangeOutcome, MembershipChangeRefusal>>,
+    pub(super) alarms: Vec<(NodeId, ConsensusAlarm)>,
     pub(super) snapshots_installed: u64,
     pub(super) snapshots_unneeded: u64,
     /// The events since the last call, if anyone listens.
@@ -89,7 +91,7 @@ impl Cluster {
         seed: u64,
         logs: &BTreeMap<NodeId, (Term, Vec<u64>)>,
     ) -> Self {
-        let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
+        let genesis = PositionWithDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
         let mut cluster = Self {
             nodes: BTreeMap::new(),
             sent: Vec::new(),
@@ -122,7 +124,13 @@ impl Cluster {
                 for (index, term) in (1..).zip(entries) {
                     let position = Position { term: Term(*term), index: LogIndex(index) };
                     let digest = BodyDigest::of(&index.to_le_bytes());
-                    image.heads.push(EntryHead::chained(image.last().chain, position, EntryKind::Command, 10, digest));
+                    image.heads.push(EntryMetadata::chained(
+                        image.last().chain,
+                        position,
+                        EntryKind::Command,
+                        10,
+                        digest,
+                    ));
                 }
             }
             cluster.add(id, config, image);
@@ -132,7 +140,7 @@ impl Cluster {
 
     /// Adds a node with an empty log that is no member yet.
     pub(super) fn join(&mut self, id: NodeId, config: Config) {
-        let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &self.membership);
+        let genesis = PositionWithDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &self.membership);
         self.add(id, config, Image::empty(genesis, self.membership.clone()));
     }
 
@@ -211,7 +219,7 @@ impl Cluster {
     pub(super) fn propose(&mut self, id: NodeId, sizes: &[u32]) -> ProposalTicket {
         let ticket = ProposalTicket(self.ticket());
         let digest = BodyDigest::of(&ticket.0.to_le_bytes());
-        let bodies = sizes.iter().map(|&bytes| BodyHead { bytes, digest }).collect();
+        let bodies = sizes.iter().map(|&bytes| BodySizeAndDigest { bytes, digest }).collect();
         let transferring = self.nodes[&id].raft.as_ref().and_then(|raft| raft.status().transferring_to);
         self.step(id, Input::Propose { ticket, bodies });
         let taken = self.accepted.contains_key(&ticket);
@@ -224,8 +232,8 @@ impl Cluster {
         &mut self,
         id: NodeId,
         change: MembershipChange,
-    ) -> Option<Result<ChangeOutcome, ChangeRefusal>> {
-        let ticket = ChangeTicket(self.ticket());
+    ) -> Option<Result<MembershipChangeOutcome, MembershipChangeRefusal>> {
+        let ticket = MembershipChangeTicket(self.ticket());
         self.step(id, Input::ChangeMembership { ticket, change });
         self.changes.remove(&ticket)
     }
@@ -565,14 +573,18 @@ impl Cluster {
         let voted_for = |term, candidate| term < durable || self.oracle.votes.get(&(id, term)) == Some(&candidate);
         match &message {
             Message::RequestVote(request) => match request.ballot {
-                Ballot::PreVote => assert!(term_is_durable(Term(request.term.0 - 1)), "{id:?} named a term too early"),
-                Ballot::Vote => assert!(voted_for(request.term, id), "{id:?} campaigned before its vote was durable"),
+                ElectionPhase::PreVote => {
+                    assert!(term_is_durable(Term(request.term.0 - 1)), "{id:?} named a term too early")
+                }
+                ElectionPhase::Vote => {
+                    assert!(voted_for(request.term, id), "{id:?} campaigned before its vote was durable")
+                }
             },
             Message::RequestVoteReply(reply) => match (reply.ballot, reply.verdict) {
-                (Ballot::Vote, VoteVerdict::Granted) => {
+                (ElectionPhase::Vote, VoteVerdict::Granted) => {
                     assert!(voted_for(reply.term, to), "{id:?} granted a vote that isn't durable");
                 }
-                (Ballot::PreVote, VoteVerdict::Granted) => {}
+                (ElectionPhase::PreVote, VoteVerdict::Granted) => {}
                 (_, VoteVerdict::Refused) => assert!(term_is_durable(reply.term), "{id:?} named a term too early"),
             },
             Message::AppendEntriesReply(reply) => {

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::vec::Vec;
 
-use blockraft_types::{ChangeRefusal, LogIndex, MembershipChange, Message, NodeId, Role};
+use blockraft_types::{LogIndex, MembershipChange, MembershipChangeRefusal, Message, NodeId, Role};
 
 use super::cluster::Cluster;
 use super::membership::{NEW, ids, leader_with_learner, reconfigure};
 use super::solo::{OTHER, PEER, SELF, Solo, heartbeat_reply};
-use crate::ready::ChangeOutcome;
-use crate::{ChangeTicket, Config, Input};
+use crate::ready::MembershipChangeOutcome;
+use crate::{Config, Input, MembershipChangeTicket};
 
-type ChangeResult = Result<ChangeOutcome, ChangeRefusal>;
+type ChangeResult = Result<MembershipChangeOutcome, MembershipChangeRefusal>;
 
 impl Cluster {
     pub(super) fn set_voters(
@@ -20,7 +20,7 @@ impl Cluster {
         voters: &BTreeSet<NodeId>,
         based_on: LogIndex,
     ) -> Option<ChangeResult> {
-        let ticket = ChangeTicket(self.ticket());
+        let ticket = MembershipChangeTicket(self.ticket());
         self.nodes.get_mut(&id)?.raft.as_mut()?.set_voters(ticket, voters, based_on);
         self.settle(id);
         self.changes.remove(&ticket)
@@ -28,7 +28,11 @@ impl Cluster {
 }
 
 fn set_voters(member: &mut Solo, voters: &[u64], based_on: u64) -> ChangeResult {
-    member.raft.set_voters(ChangeTicket(1), &voters.iter().copied().map(NodeId).collect(), LogIndex(based_on));
+    member.raft.set_voters(
+        MembershipChangeTicket(1),
+        &voters.iter().copied().map(NodeId).collect(),
+        LogIndex(based_on),
+    );
     // Any input makes the harness take the effects.
     member.step(Input::TransferLeadership { to: SELF });
     member.responses.pop().expect("every change is answered")
@@ -56,7 +60,7 @@ fn a_demoted_voter_counts_until_the_joint_configuration_is_left_and_stays_a_memb
     acknowledge(&mut leader, &[PEER, OTHER], 4);
     assert_eq!(leader.raft.commit_index(), LogIndex(3), "learners aren't counted");
     acknowledge(&mut leader, &[NEW], 4);
-    assert_eq!(set_voters(&mut leader, &[1, 4], 4), Ok(ChangeOutcome::AlreadySo));
+    assert_eq!(set_voters(&mut leader, &[1, 4], 4), Ok(MembershipChangeOutcome::AlreadySo));
     assert_eq!((leader.raft.membership().removed_through, leader.raft.status().progress.len()), (None, 3));
 }
 
@@ -69,7 +73,7 @@ fn a_demoted_leader_hands_over_and_never_campaigns() {
     assert!(matches!(asked.collect::<Vec<_>>()[..], [(PEER | OTHER, _)]));
     leader.tick(500);
     assert_eq!((leader.raft.role(), leader.take_said().len()), (Role::Learner, 0));
-    assert_eq!(set_voters(&mut leader, &[1], 4), Err(ChangeRefusal::NotLeader { leader: None }));
+    assert_eq!(set_voters(&mut leader, &[1], 4), Err(MembershipChangeRefusal::NotLeader { leader: None }));
 }
 
 #[test]
@@ -95,21 +99,21 @@ fn a_reverted_demotion_leaves_the_configuration_as_it_was() {
 fn a_late_request_is_refused_even_if_the_voters_are_the_same_again() {
     let mut leader = leader_with_learner();
     set_voters(&mut leader, &[1, 2], 2).unwrap();
-    assert_eq!(set_voters(&mut leader, &[1, 3], 2), Err(ChangeRefusal::InProgress { index: LogIndex(3) }));
+    assert_eq!(set_voters(&mut leader, &[1, 3], 2), Err(MembershipChangeRefusal::InProgress { index: LogIndex(3) }));
     (3..=4).for_each(|index| acknowledge(&mut leader, &[PEER, OTHER], index));
     leader.change(reconfigure(&[OTHER], &[])).unwrap();
     (5..=6).for_each(|index| acknowledge(&mut leader, &[PEER, OTHER], index));
-    assert_eq!(set_voters(&mut leader, &[1, 2], 2), Err(ChangeRefusal::Outdated { index: LogIndex(6) }));
+    assert_eq!(set_voters(&mut leader, &[1, 2], 2), Err(MembershipChangeRefusal::Outdated { index: LogIndex(6) }));
 }
 
 #[test]
 fn voters_must_be_members_with_a_majority_that_responds() {
     let mut leader = leader_with_learner();
-    assert_eq!(set_voters(&mut leader, &[], 2), Err(ChangeRefusal::NoVoters));
-    assert_eq!(set_voters(&mut leader, &[1, 9], 2), Err(ChangeRefusal::NotAMember { node: NodeId(9) }));
+    assert_eq!(set_voters(&mut leader, &[], 2), Err(MembershipChangeRefusal::NoVoters));
+    assert_eq!(set_voters(&mut leader, &[1, 9], 2), Err(MembershipChangeRefusal::NotAMember { node: NodeId(9) }));
     for _ in 0..leader.raft.election_ticks_max() + 1 {
         leader.hear(PEER, heartbeat_reply(1, 1, 2));
         leader.tick(1);
     }
-    assert_eq!(set_voters(&mut leader, &[1, 3], 2), Err(ChangeRefusal::QuorumSilent));
+    assert_eq!(set_voters(&mut leader, &[1, 3], 2), Err(MembershipChangeRefusal::QuorumSilent));
 }

@@ -3,18 +3,18 @@
 use std::vec::Vec;
 
 use blockraft_types::message::{
-    AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, ConflictHint, Heartbeat,
-    HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, RequestVote, RequestVoteReply, StreamEpoch,
-    TimeoutNow, VoteVerdict,
+    AppendEntries, AppendEntriesReply, AppendVerdict, CampaignId, CampaignReason, ConflictHint, ElectionPhase,
+    Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, ReplicationStreamEpoch, RequestVote,
+    RequestVoteReply, TimeoutNow, VoteVerdict,
 };
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, NodeId, PersistNumber, PersistTicket,
-    Position, Term,
+    BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, LogIndex, Message, NodeId, PersistBatchNumber,
+    PersistTicket, Position, Term,
 };
 
 use super::rng::TestRng;
 use super::solo::Solo;
-use crate::{BodyHead, Input, LogPoint, ProposalTicket, ReadTicket, Snapshot};
+use crate::{BodySizeAndDigest, Input, PositionWithDigest, ProposalTicket, ReadTicket, Snapshot};
 
 struct UnknownPeer(TestRng);
 
@@ -47,9 +47,9 @@ impl UnknownPeer {
         let is_valid = self.0.permille(700);
         let prev = match solo.log.point(LogIndex(self.0.below(12))) {
             Some(point) if is_valid => point,
-            _ => LogPoint { position: self.position(), chain: self.chain(solo) },
+            _ => PositionWithDigest { position: self.position(), chain: self.chain(solo) },
         };
-        let mut heads: Vec<EntryHead> = Vec::new();
+        let mut heads: Vec<EntryMetadata> = Vec::new();
         let mut chain = prev.chain;
         let mut position = prev.position;
         for _ in 0..self.0.below(4) {
@@ -61,13 +61,13 @@ impl UnknownPeer {
             } else {
                 EntryKind::Command
             };
-            let head = EntryHead::chained(chain, position, kind, self.0.below(99) as u32, BodyDigest::of(&[]));
+            let head = EntryMetadata::chained(chain, position, kind, self.0.below(99) as u32, BodyDigest::of(&[]));
             chain = if self.0.permille(950) { head.chain } else { self.chain(solo) };
-            heads.push(EntryHead { chain, ..head });
+            heads.push(EntryMetadata { chain, ..head });
         }
         AppendEntries {
             term: if is_valid { Term(solo.raft.term().0.max(position.term.0)) } else { self.term() },
-            stream: StreamEpoch(self.0.below(4)),
+            stream: ReplicationStreamEpoch(self.0.below(4)),
             prev: prev.position,
             prev_chain: prev.chain,
             heads,
@@ -77,7 +77,7 @@ impl UnknownPeer {
 
     fn message(&mut self, solo: &Solo) -> Message {
         let term = if self.0.permille(600) { solo.raft.term() } else { self.term() };
-        let ballot = self.0.pick(&[Ballot::PreVote, Ballot::Vote]);
+        let ballot = self.0.pick(&[ElectionPhase::PreVote, ElectionPhase::Vote]);
         let campaign = CampaignId(self.0.below(6));
         match self.0.below(9) {
             0 => {
@@ -102,7 +102,7 @@ impl UnknownPeer {
                 };
                 let conflict = AppendVerdict::Conflict { prev_index: self.index(), hint };
                 let verdict = self.0.pick(&[AppendVerdict::Matched { match_index }, conflict]);
-                let stream = StreamEpoch(self.0.below(4));
+                let stream = ReplicationStreamEpoch(self.0.below(4));
                 Message::AppendEntriesReply(AppendEntriesReply { term, stream, verdict })
             }
             4 => {
@@ -118,13 +118,13 @@ impl UnknownPeer {
                 Message::HeartbeatReply(HeartbeatReply { term, round, waiting_for, last_durable })
             }
             6 => {
-                let stream = StreamEpoch(self.0.below(4));
+                let stream = ReplicationStreamEpoch(self.0.below(4));
                 let least = self.position();
                 let least_chain = solo.log.last().chain;
                 Message::InstallSnapshot(InstallSnapshot { term, stream, least, least_chain })
             }
             7 => {
-                let stream = StreamEpoch(self.0.below(4));
+                let stream = ReplicationStreamEpoch(self.0.below(4));
                 let last = self.position();
                 Message::InstallSnapshotReply(InstallSnapshotReply { term, stream, last })
             }
@@ -140,7 +140,7 @@ impl UnknownPeer {
             16 => {
                 let digest = BodyDigest::of(&[]);
                 let bytes = self.0.pick(&[0, 5, u32::MAX]);
-                let bodies = (0..self.0.below(4)).map(|_| BodyHead { bytes, digest }).collect();
+                let bodies = (0..self.0.below(4)).map(|_| BodySizeAndDigest { bytes, digest }).collect();
                 Input::Propose { ticket: ProposalTicket(self.number()), bodies }
             }
             17 => Input::Read { ticket: ReadTicket(self.number()) },
@@ -151,13 +151,13 @@ impl UnknownPeer {
             22 => Input::Applied { index: self.index() },
             23 => {
                 let position = Position { term: self.term(), index: LogIndex(self.0.below(20)) };
-                let point = LogPoint { position, chain: self.chain(solo) };
+                let point = PositionWithDigest { position, chain: self.chain(solo) };
                 let membership = solo.raft.status().membership;
                 Input::InstallSnapshot(Snapshot { point, membership, membership_index: LogIndex::ZERO })
             }
             _ => {
                 let group = GroupId(self.0.below(2) as u32);
-                let number = PersistNumber(u64::MAX);
+                let number = PersistBatchNumber(u64::MAX);
                 Input::Persisted(PersistTicket::new(group, number).redeem())
             }
         }

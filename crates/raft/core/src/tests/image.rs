@@ -3,24 +3,24 @@
 use std::vec::Vec;
 
 use blockraft_types::{
-    EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position, Term,
+    EntryKind, EntryMetadata, GroupId, HardState, LogIndex, LostLogTail, Membership, NodeId, Position, Term,
 };
 
-use crate::{LogPoint, RestoredState, Snapshot};
+use crate::{PositionWithDigest, RestoredState, Snapshot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Image {
     pub(super) hard_state: HardState,
-    pub(super) anchor: LogPoint,
+    pub(super) anchor: PositionWithDigest,
     /// The configuration at the anchor, and its index.
     membership: (LogIndex, Membership),
     /// Contiguous after the anchor.
-    pub(super) heads: Vec<EntryHead>,
-    pub(super) lost_tail: Option<LostTail>,
+    pub(super) heads: Vec<EntryMetadata>,
+    pub(super) lost_tail: Option<LostLogTail>,
 }
 
 impl Image {
-    pub(super) const fn empty(genesis: LogPoint, membership: Membership) -> Self {
+    pub(super) const fn empty(genesis: PositionWithDigest, membership: Membership) -> Self {
         let hard_state = HardState { term: Term(0), voted_for: None };
         Self {
             hard_state,
@@ -51,20 +51,20 @@ impl Image {
         memberships.collect()
     }
 
-    pub(super) fn last(&self) -> LogPoint {
-        self.heads.last().map_or(self.anchor, |head| LogPoint { position: head.position, chain: head.chain })
+    pub(super) fn last(&self) -> PositionWithDigest {
+        self.heads.last().map_or(self.anchor, |head| PositionWithDigest { position: head.position, chain: head.chain })
     }
 
-    pub(super) fn head(&self, index: LogIndex) -> Option<&EntryHead> {
+    pub(super) fn head(&self, index: LogIndex) -> Option<&EntryMetadata> {
         let offset = index.0.checked_sub(self.anchor.position.index.0)?.checked_sub(1)?;
         self.heads.get(offset as usize)
     }
 
-    pub(super) fn point(&self, index: LogIndex) -> Option<LogPoint> {
+    pub(super) fn point(&self, index: LogIndex) -> Option<PositionWithDigest> {
         if index == self.anchor.position.index {
             return Some(self.anchor);
         }
-        self.head(index).map(|head| LogPoint { position: head.position, chain: head.chain })
+        self.head(index).map(|head| PositionWithDigest { position: head.position, chain: head.chain })
     }
 
     /// Writes a batch.
@@ -73,7 +73,7 @@ impl Image {
         reset: Option<&Snapshot>,
         hard_state: Option<HardState>,
         truncate_from: Option<LogIndex>,
-        heads: &[EntryHead],
+        heads: &[EntryMetadata],
     ) {
         if let Some(snapshot) = reset {
             let index = snapshot.point.position.index;
@@ -96,7 +96,7 @@ impl Image {
         }
     }
 
-    pub(super) fn compact(&mut self, point: LogPoint) {
+    pub(super) fn compact(&mut self, point: PositionWithDigest) {
         let (index, membership) = self.membership_at(point.position.index);
         self.membership = (index, membership.clone());
         self.heads.retain(|head| point.position.index < head.position.index);
@@ -108,7 +108,7 @@ impl Image {
         let had = self.last().position.index;
         self.heads.retain(|head| head.position.index <= index);
         if self.last().position.index < had {
-            self.lost_tail = Some(LostTail { term: self.hard_state.term, index: had });
+            self.lost_tail = Some(LostLogTail { term: self.hard_state.term, index: had });
         }
     }
 

@@ -1,12 +1,12 @@
 //! Progress that a group must make despite high-latency links, slow disks, and members that are down, leave or change
 //! their address.
 
-use blockraft_types::message::{Ballot, RequestVoteReply, VoteVerdict};
+use blockraft_types::message::{ElectionPhase, RequestVoteReply, VoteVerdict};
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, Role, Term};
 
 use super::cluster::{incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, heartbeat_reply};
-use crate::ready::ChangeOutcome;
+use crate::ready::MembershipChangeOutcome;
 use crate::{Config, Input};
 
 /// Heartbeat responses overtake an acknowledgement that waits for a disk. The leader sends again, in another stream.
@@ -47,7 +47,7 @@ pub(super) fn a_candidate_gives_its_disk_the_time_that_a_vote_takes() {
     assert_eq!((member.raft.role(), member.raft.term()), (Role::Candidate, Term(1)));
     member.persist();
     let (ballot, message) = granted(&member);
-    assert_eq!(ballot, Ballot::Vote);
+    assert_eq!(ballot, ElectionPhase::Vote);
     member.hear(PEER, message);
     assert_eq!(member.raft.role(), Role::Leader);
 }
@@ -100,7 +100,7 @@ pub(super) fn a_member_is_reached_where_it_moved_to() {
     leader.acknowledge(PEER, 1, 1);
     let address = Some("10.0.0.9:4001".into());
     let moved = leader.change(MembershipChange::AddLearner { node: PEER, incarnation: incarnation(PEER), address });
-    assert!(matches!(moved, Ok(ChangeOutcome::Begun { .. })), "{moved:?}");
+    assert!(matches!(moved, Ok(MembershipChangeOutcome::Begun { .. })), "{moved:?}");
     let addresses = leader.raft.status().membership.addresses;
     assert_eq!(addresses.get(&PEER).map(|address| &**address), Some("10.0.0.9:4001"));
 }

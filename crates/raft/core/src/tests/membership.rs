@@ -7,16 +7,16 @@ use std::collections::BTreeSet;
 use std::vec;
 use std::vec::Vec;
 
-use blockraft_types::message::{ReadRound, StreamEpoch};
+use blockraft_types::message::{ReadRound, ReplicationStreamEpoch};
 use blockraft_types::{
-    ChangeRefusal, EntryHead, EntryKind, Incarnation, LogIndex, Membership, MembershipChange, Message, NodeId,
-    Position, Role, Term,
+    EntryKind, EntryMetadata, Incarnation, LogIndex, Membership, MembershipChange, MembershipChangeRefusal, Message,
+    NodeId, Position, Role, Term,
 };
 
 use super::cluster::{Cluster, incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply};
-use crate::ready::{ChangeOutcome, MembershipStatus, ProposalRefusal};
-use crate::{BodyHead, Config, Input, ProposalTicket};
+use crate::ready::{MembershipChangeOutcome, MembershipStatus, ProposalRefusal};
+use crate::{BodySizeAndDigest, Config, Input, ProposalTicket};
 
 pub(super) const NEW: NodeId = NodeId(4);
 
@@ -61,7 +61,7 @@ pub(super) fn ids(half: &std::collections::BTreeMap<NodeId, Incarnation>) -> Vec
 fn s6_voters_change_through_a_joint_configuration_which_is_left_by_itself() {
     let mut leader = leader_with_learner();
     let begun = leader.change(reconfigure(&[NEW], &[OTHER])).expect("node 4 has caught up");
-    assert_eq!(begun, ChangeOutcome::Begun { position: Position { term: Term(1), index: LogIndex(3) } });
+    assert_eq!(begun, MembershipChangeOutcome::Begun { position: Position { term: Term(1), index: LogIndex(3) } });
     let joint = active_membership(&leader);
     assert_eq!((ids(&joint.outgoing), ids(&joint.voters)), (vec![1, 2, 3], vec![1, 2, 4]), "in force at once");
     leader.acknowledge(OTHER, 1, 3);
@@ -135,7 +135,7 @@ fn a_leader_that_is_being_removed_takes_no_proposal_that_its_successor_could_lac
     leader.change(reconfigure(&[], &[SELF])).expect("it may go");
     leader.acknowledge(PEER, 1, 2);
     leader.acknowledge(OTHER, 1, 2);
-    let bodies = vec![BodyHead::of(b"a command").expect("small")];
+    let bodies = vec![BodySizeAndDigest::of(b"a command").expect("small")];
     leader.raft.step(Input::Propose { ticket: ProposalTicket(1), bodies });
     let refused = leader.raft.take_ready().refused;
     assert!(matches!(refused[..], [one] if matches!(one.reason, ProposalRefusal::Transferring { .. })), "{refused:?}");
@@ -146,7 +146,7 @@ fn no_change_begins_before_the_leader_has_committed_an_entry_of_its_term() {
     // raft-dev, July 2015, "bug in single-server membership changes".
     let mut leader = Solo::new(1, &[1]);
     leader.lead();
-    assert_eq!(leader.change(add(NEW)), Err(ChangeRefusal::TermNotSettled));
+    assert_eq!(leader.change(add(NEW)), Err(MembershipChangeRefusal::TermNotSettled));
     leader.acknowledge(PEER, 1, 2);
     assert!(leader.change(add(NEW)).is_ok());
 }
@@ -155,13 +155,17 @@ fn no_change_begins_before_the_leader_has_committed_an_entry_of_its_term() {
 fn there_is_one_change_at_a_time() {
     let mut leader = leader();
     leader.change(add(NEW)).expect("the first one");
-    assert_eq!(leader.change(add(NodeId(5))), Err(ChangeRefusal::InProgress { index: LogIndex(2) }));
+    assert_eq!(leader.change(add(NodeId(5))), Err(MembershipChangeRefusal::InProgress { index: LogIndex(2) }));
     leader.acknowledge(PEER, 1, 2);
     leader.change(reconfigure(&[], &[OTHER])).expect("the first one is over");
-    assert_eq!(leader.change(add(NodeId(5))), Err(ChangeRefusal::InProgress { index: LogIndex(3) }));
+    assert_eq!(leader.change(add(NodeId(5))), Err(MembershipChangeRefusal::InProgress { index: LogIndex(3) }));
     leader.acknowledge(PEER, 1, 3);
     let leaving = leader.change(add(NodeId(5)));
-    assert_eq!(leaving, Err(ChangeRefusal::InProgress { index: LogIndex(4) }), "the joint one is left, uncommitted");
+    assert_eq!(
+        leaving,
+        Err(MembershipChangeRefusal::InProgress { index: LogIndex(4) }),
+        "the joint one is left, uncommitted"
+    );
     leader.acknowledge(PEER, 1, 4);
     assert!(leader.change(add(NodeId(5))).is_ok());
 }
@@ -173,7 +177,7 @@ fn t4_2_1_a_learner_is_promoted_only_when_it_has_caught_up() {
     leader.acknowledge(PEER, 1, 2);
     let match_index = LogIndex(0);
     let needed = LogIndex(1);
-    let refusal = ChangeRefusal::NotCaughtUp { node: NEW, match_index, needed };
+    let refusal = MembershipChangeRefusal::NotCaughtUp { node: NEW, match_index, needed };
     assert_eq!(leader.change(reconfigure(&[NEW], &[])), Err(refusal));
     leader.acknowledge(NEW, 1, 2);
     assert!(leader.change(reconfigure(&[NEW], &[])).is_ok());
@@ -183,12 +187,12 @@ fn t4_2_1_a_learner_is_promoted_only_when_it_has_caught_up() {
 fn what_is_so_already_is_confirmed_and_changes_nothing() {
     let mut leader = leader_with_learner();
     for change in [add(NEW), reconfigure(&[PEER], &[]), reconfigure(&[], &[])] {
-        assert_eq!(leader.change(change), Ok(ChangeOutcome::AlreadySo));
+        assert_eq!(leader.change(change), Ok(MembershipChangeOutcome::AlreadySo));
     }
     leader.change(reconfigure(&[], &[NEW])).expect("a learner goes without a joint configuration");
     leader.acknowledge(PEER, 1, 3);
     assert_eq!(leader.raft.commit_index(), LogIndex(3));
-    assert_eq!(leader.change(reconfigure(&[], &[NEW])), Ok(ChangeOutcome::AlreadySo));
+    assert_eq!(leader.change(reconfigure(&[], &[NEW])), Ok(MembershipChangeOutcome::AlreadySo));
     assert_eq!(leader.raft.last().index, LogIndex(3));
 }
 
@@ -197,25 +201,28 @@ fn ids_are_never_given_again() {
     let mut leader = leader_with_learner();
     let other =
         MembershipChange::AddLearner { node: NEW, incarnation: Incarnation::from_bytes([9; 16]), address: None };
-    assert_eq!(leader.change(other), Err(ChangeRefusal::OtherIncarnation { node: NEW }));
+    assert_eq!(leader.change(other), Err(MembershipChangeRefusal::OtherIncarnation { node: NEW }));
     leader.change(reconfigure(&[], &[NEW])).expect("it may go");
     leader.acknowledge(PEER, 1, 3);
     let next = NodeId(5);
-    assert_eq!(leader.change(add(NEW)), Err(ChangeRefusal::IdUsed { node: NEW, next }));
+    assert_eq!(leader.change(add(NEW)), Err(MembershipChangeRefusal::IdUsed { node: NEW, next }));
     assert!(leader.change(add(NodeId(7))).is_ok(), "a gap is allowed");
     leader.acknowledge(PEER, 1, 4);
-    assert_eq!(leader.change(add(NodeId(6))), Err(ChangeRefusal::IdUsed { node: NodeId(6), next: NodeId(8) }));
+    assert_eq!(
+        leader.change(add(NodeId(6))),
+        Err(MembershipChangeRefusal::IdUsed { node: NodeId(6), next: NodeId(8) })
+    );
 }
 
 #[test]
 fn changes_that_make_no_sense_are_refused_by_name() {
     let mut leader = leader_with_learner();
     let refusals = [
-        (reconfigure(&[], &[SELF, PEER, OTHER]), ChangeRefusal::NoVoters),
-        (reconfigure(&[NodeId(9)], &[]), ChangeRefusal::NotAMember { node: NodeId(9) }),
-        (reconfigure(&[], &[NodeId(9)]), ChangeRefusal::NotAMember { node: NodeId(9) }),
-        (reconfigure(&[NEW], &[NEW]), ChangeRefusal::Contradiction { node: NEW }),
-        (MembershipChange::Revert, ChangeRefusal::NothingToRevert),
+        (reconfigure(&[], &[SELF, PEER, OTHER]), MembershipChangeRefusal::NoVoters),
+        (reconfigure(&[NodeId(9)], &[]), MembershipChangeRefusal::NotAMember { node: NodeId(9) }),
+        (reconfigure(&[], &[NodeId(9)]), MembershipChangeRefusal::NotAMember { node: NodeId(9) }),
+        (reconfigure(&[NEW], &[NEW]), MembershipChangeRefusal::Contradiction { node: NEW }),
+        (MembershipChange::Revert, MembershipChangeRefusal::NothingToRevert),
     ];
     for (change, refusal) in refusals {
         assert_eq!(leader.change(change), Err(refusal));
@@ -223,10 +230,10 @@ fn changes_that_make_no_sense_are_refused_by_name() {
     let node = NodeId(5);
     let address = Some("a".repeat(262));
     let change = MembershipChange::AddLearner { node, incarnation: incarnation(node), address };
-    assert_eq!(leader.change(change), Err(ChangeRefusal::AddressTooLong { node }));
+    assert_eq!(leader.change(change), Err(MembershipChangeRefusal::AddressTooLong { node }));
     let mut follower = Solo::new(0, &[]);
     follower.hear(PEER, heartbeat(1, 1, 0));
-    assert_eq!(follower.change(add(NEW)), Err(ChangeRefusal::NotLeader { leader: Some(PEER) }));
+    assert_eq!(follower.change(add(NEW)), Err(MembershipChangeRefusal::NotLeader { leader: Some(PEER) }));
 }
 
 #[test]
@@ -238,7 +245,7 @@ fn a_change_that_its_new_voters_could_not_finish_is_not_begun() {
         leader.hear(PEER, heartbeat_reply(1, round, 2));
         leader.hear(OTHER, heartbeat_reply(1, round, 2));
     }
-    assert_eq!(leader.change(reconfigure(&[NEW], &[PEER, OTHER])), Err(ChangeRefusal::QuorumSilent));
+    assert_eq!(leader.change(reconfigure(&[NEW], &[PEER, OTHER])), Err(MembershipChangeRefusal::QuorumSilent));
 }
 
 /// A leader whose joint configuration can't be committed, since nodes 4 and 5 fell silent after it began.
@@ -288,7 +295,7 @@ fn an_operator_may_give_up_a_change_that_is_not_committed() {
     let mut leader = stuck();
     assert!(leader.change(MembershipChange::Revert).is_ok());
     assert_eq!(ids(&active_membership(&leader).voters), [1, 2, 3]);
-    assert_eq!(leader.change(MembershipChange::Revert), Err(ChangeRefusal::NothingToRevert));
+    assert_eq!(leader.change(MembershipChange::Revert), Err(MembershipChangeRefusal::NothingToRevert));
 }
 
 #[test]
@@ -298,7 +305,7 @@ fn a_change_is_never_given_up_by_another_leader_nor_in_another_term() {
     assert!(active_membership(&member).is_joint());
     member.lead_with(&[PEER, NEW]);
     assert_eq!((member.raft.role(), member.raft.term()), (Role::Leader, Term(2)));
-    assert_eq!(member.change(MembershipChange::Revert), Err(ChangeRefusal::NothingToRevert));
+    assert_eq!(member.change(MembershipChange::Revert), Err(MembershipChangeRefusal::NothingToRevert));
     for round in 1..8 {
         member.tick(5);
         member.hear(PEER, heartbeat_reply(2, round, 4));
@@ -311,14 +318,14 @@ fn a_change_is_never_given_up_by_another_leader_nor_in_another_term() {
 #[test]
 fn a_configuration_is_told_when_it_is_appended_and_again_when_it_is_committed() {
     let mut leader = leader();
-    leader.raft.step(Input::ChangeMembership { ticket: crate::ChangeTicket(1), change: add(NEW) });
+    leader.raft.step(Input::ChangeMembership { ticket: crate::MembershipChangeTicket(1), change: add(NEW) });
     let told = leader.raft.take_ready().membership.expect("it is in force at once");
     assert_eq!((told.index, told.membership_status), (LogIndex(2), MembershipStatus::Appended));
     let mut member = Solo::new(1, &[1]);
     let mut message = append(member.log.anchor, 1, &[1], &[1], 2);
     let head = &message.heads[0];
     let kind = EntryKind::Membership(voters([2, 3, 4]).into());
-    message.heads[0] = EntryHead::chained(message.prev_chain, head.position, kind, 0, head.body_digest);
+    message.heads[0] = EntryMetadata::chained(message.prev_chain, head.position, kind, 0, head.body_digest);
     member.raft.step(Input::Message { from: PEER, message: Message::AppendEntries(message) });
     let told = member.raft.take_ready().membership.expect("it is in force at once");
     assert_eq!((told.index, told.membership_status), (LogIndex(2), MembershipStatus::Committed));
@@ -515,7 +522,7 @@ fn the_stream_to_a_newcomer_begins_like_any_other() {
         Message::AppendEntries(append) if *to == NEW => Some((append.stream, append.heads.len())),
         _ => None,
     });
-    assert_eq!(first.map(|(stream, _)| stream), Some(StreamEpoch(1)));
+    assert_eq!(first.map(|(stream, _)| stream), Some(ReplicationStreamEpoch(1)));
     assert!(leader.raft.status().progress.contains_key(&NEW));
     leader.said.clear();
     leader.tick(5);

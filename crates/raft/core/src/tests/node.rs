@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::vec::Vec;
 
-use blockraft_types::{EntryHead, HardState, LogIndex, Membership, PersistTicket, Term};
+use blockraft_types::{EntryMetadata, HardState, LogIndex, Membership, PersistTicket, Term};
 
 use super::image::Image;
-use crate::{Config, Raft, SealedMessage, Snapshot, SnapshotOffer};
+use crate::{Config, MessageAwaitingPersist, Raft, Snapshot, SnapshotOffer};
 
 /// A batch on its way to the disk.
 #[derive(Debug)]
@@ -15,7 +15,7 @@ pub(super) struct Write {
     pub(super) reset: Option<Snapshot>,
     pub(super) hard_state: Option<HardState>,
     pub(super) truncate_from: Option<LogIndex>,
-    pub(super) heads: Vec<EntryHead>,
+    pub(super) heads: Vec<EntryMetadata>,
 }
 
 /// A member with its disk.
@@ -32,7 +32,7 @@ pub(super) struct Node {
     /// same.
     pub(super) forgotten: Option<Image>,
     pub(super) writes: VecDeque<Write>,
-    pub(super) sealed: Vec<SealedMessage>,
+    pub(super) sealed: Vec<MessageAwaitingPersist>,
     pub(super) applied: LogIndex,
     /// The applied index that the state machine has made durable.
     pub(super) applied_durable: LogIndex,

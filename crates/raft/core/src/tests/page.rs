@@ -36,9 +36,9 @@ fn what_the_walks_name_is_there() {
         ("Follower", include_str!("../follower.rs")),
         ("Candidate", include_str!("../candidate.rs")),
         ("Leader", include_str!("../leader.rs")),
-        ("Progress", include_str!("../progress.rs")),
+        ("FollowerProgress", include_str!("../progress.rs")),
         ("reconfiguration", include_str!("../reconfiguration.rs")),
-        ("Member", include_str!("../member.rs")),
+        ("MemberState", include_str!("../member.rs")),
     ];
     let page = include_str!("../lib.rs");
     let walks = page.split("//! # Code walkthroughs").nth(1).and_then(|rest| rest.split("//! # Reading order").next());

@@ -5,19 +5,21 @@
 use std::collections::BTreeSet;
 use std::vec::Vec;
 
-use blockraft_types::message::{AppendEntries, AppendVerdict, Ballot, CampaignId, RequestVoteReply, VoteVerdict};
-use blockraft_types::{EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Role, Term};
+use blockraft_types::message::{
+    AppendEntries, AppendVerdict, CampaignId, ElectionPhase, RequestVoteReply, VoteVerdict,
+};
+use blockraft_types::{EntryKind, EntryMetadata, LogIndex, Message, NodeId, Position, Role, Term};
 
 use super::cluster::{incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply, request_vote};
-use crate::{BodyHead, Config, Input, ProposalTicket, Raft};
+use crate::{BodySizeAndDigest, Config, Input, ProposalTicket, Raft};
 
 const GRANTED: VoteVerdict = VoteVerdict::Granted;
 const REFUSED: VoteVerdict = VoteVerdict::Refused;
 
 /// A proposal of `count` small entries.
 fn proposal(count: usize) -> Input {
-    let body = BodyHead::of(b"a command").expect("small");
+    let body = BodySizeAndDigest::of(b"a command").expect("small");
     Input::Propose { ticket: ProposalTicket(1), bodies: std::iter::repeat_n(body, count).collect() }
 }
 
@@ -25,7 +27,7 @@ fn proposal(count: usize) -> Input {
 
 #[test]
 fn s5_1_a_member_that_sees_a_higher_term_moves_to_it_and_follows() {
-    for message in [heartbeat(7, 1, 0), request_vote(Ballot::Vote, 7, (0, 0))] {
+    for message in [heartbeat(7, 1, 0), request_vote(ElectionPhase::Vote, 7, (0, 0))] {
         let mut leader = Solo::new(3, &[]);
         leader.lead();
         // A leader hears itself: only a campaign that the leader asked for, or another leader, deposes it at once.
@@ -36,7 +38,7 @@ fn s5_1_a_member_that_sees_a_higher_term_moves_to_it_and_follows() {
         }
     }
     let mut follower = Solo::new(3, &[]);
-    follower.hear(PEER, request_vote(Ballot::Vote, 7, (0, 0)));
+    follower.hear(PEER, request_vote(ElectionPhase::Vote, 7, (0, 0)));
     assert_eq!((follower.raft.role(), follower.raft.term()), (Role::Follower, Term(7)));
 }
 
@@ -44,7 +46,7 @@ fn s5_1_a_member_that_sees_a_higher_term_moves_to_it_and_follows() {
 fn s5_1_requests_of_an_older_term_are_refused_with_the_present_one() {
     let mut member = Solo::new(5, &[]);
     member.append(PEER, 4, &[], &[4], 0);
-    member.hear(PEER, request_vote(Ballot::Vote, 4, (9, 9)));
+    member.hear(PEER, request_vote(ElectionPhase::Vote, 4, (9, 9)));
     assert!(member.said.iter().all(|(_, message)| message.term() == Term(5)));
     assert_eq!(member.terms(), [] as [u64; 0]);
     assert_eq!(member.take_vote_responses(), [(Term(5), REFUSED)]);
@@ -67,18 +69,18 @@ fn s5_2_a_follower_without_a_leader_campaigns_votes_for_itself_and_asks_the_othe
     let mut member = Solo::new(4, &[1]);
     member.tick(30);
     let request = member.last_vote_request().expect("it asks");
-    assert_eq!((request.ballot, request.term), (Ballot::PreVote, Term(5)));
+    assert_eq!((request.ballot, request.term), (ElectionPhase::PreVote, Term(5)));
     member.said.clear();
-    member.hear(PEER, grant(request.term, Ballot::PreVote, request.campaign.0));
+    member.hear(PEER, grant(request.term, ElectionPhase::PreVote, request.campaign.0));
     let asked: Vec<NodeId> = member.said.iter().map(|(to, _)| *to).collect();
     assert_eq!(asked, [PEER, OTHER]);
     let request = member.last_vote_request().expect("it asks in earnest");
-    assert_eq!((request.ballot, request.term), (Ballot::Vote, Term(5)));
+    assert_eq!((request.ballot, request.term), (ElectionPhase::Vote, Term(5)));
     assert_eq!(request.last, Position { term: Term(1), index: LogIndex(1) });
     assert_eq!(member.log.hard_state.voted_for, Some(SELF));
 }
 
-fn grant(term: Term, ballot: Ballot, campaign: u64) -> Message {
+fn grant(term: Term, ballot: ElectionPhase, campaign: u64) -> Message {
     let campaign = CampaignId(campaign);
     let verdict = GRANTED;
     Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict })
@@ -89,7 +91,7 @@ fn s5_2_a_majority_of_votes_makes_a_leader_and_fewer_do_not() {
     for (size, needed) in [(1_u64, 0), (2, 1), (3, 1), (4, 2), (5, 2), (7, 3)] {
         let mut member = Solo::of(voters(1..=size), Config::default(), 0, &[]);
         member.tick(30);
-        for ballot in [Ballot::PreVote, Ballot::Vote] {
+        for ballot in [ElectionPhase::PreVote, ElectionPhase::Vote] {
             let Some(request) = member.last_vote_request() else { continue };
             assert_eq!(request.ballot, ballot);
             for peer in 2..2 + needed {
@@ -104,9 +106,9 @@ fn s5_2_a_majority_of_votes_makes_a_leader_and_fewer_do_not() {
 #[test]
 fn s5_2_each_member_votes_for_at_most_one_candidate_in_a_term_first_come_first_served() {
     let mut member = Solo::new(0, &[]);
-    member.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
-    member.hear(OTHER, request_vote(Ballot::Vote, 1, (0, 0)));
-    member.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
+    member.hear(PEER, request_vote(ElectionPhase::Vote, 1, (0, 0)));
+    member.hear(OTHER, request_vote(ElectionPhase::Vote, 1, (0, 0)));
+    member.hear(PEER, request_vote(ElectionPhase::Vote, 1, (0, 0)));
     assert_eq!(member.take_vote_responses(), [(Term(1), GRANTED), (Term(1), REFUSED), (Term(1), GRANTED)]);
 }
 
@@ -115,7 +117,7 @@ fn s5_2_a_candidate_that_hears_a_leader_of_its_term_follows_it() {
     let mut member = Solo::new(0, &[]);
     member.tick(30);
     let request = member.last_vote_request().expect("it asks");
-    member.hear(PEER, grant(request.term, Ballot::PreVote, request.campaign.0));
+    member.hear(PEER, grant(request.term, ElectionPhase::PreVote, request.campaign.0));
     assert_eq!(member.raft.role(), Role::Candidate);
     member.hear(OTHER, heartbeat(1, 1, 0));
     assert_eq!((member.raft.role(), member.raft.leader(), member.raft.term()), (Role::Follower, Some(OTHER), Term(1)));
@@ -259,7 +261,7 @@ pub(super) fn s5_4_1_a_vote_goes_only_to_a_log_that_is_at_least_as_up_to_date() 
     for (last, verdict) in
         [((2, 3), GRANTED), ((2, 4), GRANTED), ((3, 1), GRANTED), ((2, 2), REFUSED), ((1, 9), REFUSED)]
     {
-        for ballot in [Ballot::PreVote, Ballot::Vote] {
+        for ballot in [ElectionPhase::PreVote, ElectionPhase::Vote] {
             let mut member = Solo::new(3, &[1, 2, 2]);
             member.hear(PEER, request_vote(ballot, 4, last));
             let responses = member.take_vote_responses();
@@ -296,10 +298,10 @@ fn s5_5_term_vote_and_log_survive_a_restart() {
     let mut member = Solo::new(0, &[]);
     member.append(PEER, 1, &[], &[1], 0);
     member.tick(20);
-    member.hear(OTHER, request_vote(Ballot::Vote, 2, (1, 1)));
+    member.hear(OTHER, request_vote(ElectionPhase::Vote, 2, (1, 1)));
     let mut member = member.restarted();
     assert_eq!((member.raft.term(), member.raft.status().last.index), (Term(2), LogIndex(1)));
-    member.hear(PEER, request_vote(Ballot::Vote, 2, (1, 1)));
+    member.hear(PEER, request_vote(ElectionPhase::Vote, 2, (1, 1)));
     assert_eq!(member.take_vote_responses(), [(Term(2), REFUSED)], "the vote of term 2 is given");
 }
 
@@ -310,14 +312,14 @@ fn s6_a_member_that_hears_a_leader_disregards_candidates() {
     let mut member = Solo::new(1, &[]);
     member.hear(PEER, heartbeat(1, 1, 0));
     member.said.clear();
-    for ballot in [Ballot::PreVote, Ballot::Vote] {
+    for ballot in [ElectionPhase::PreVote, ElectionPhase::Vote] {
         member.hear(OTHER, request_vote(ballot, 9, (9, 9)));
         assert_eq!(member.take_vote_responses(), [(Term(1), REFUSED)]);
         assert_eq!(member.raft.term(), Term(1));
     }
     member.tick(15);
     member.said.clear();
-    member.hear(OTHER, request_vote(Ballot::Vote, 9, (9, 9)));
+    member.hear(OTHER, request_vote(ElectionPhase::Vote, 9, (9, 9)));
     assert_eq!(member.take_vote_responses(), [(Term(9), GRANTED)]);
 }
 
@@ -327,7 +329,7 @@ fn s6_a_joint_configuration_needs_both_majorities() {
     membership.outgoing = voters([1, 4, 5]).voters;
     let mut leader = Solo::of(membership, Config::default(), 0, &[]);
     leader.tick(30);
-    for ballot in [Ballot::PreVote, Ballot::Vote] {
+    for ballot in [ElectionPhase::PreVote, ElectionPhase::Vote] {
         let request = leader.last_vote_request().expect("it asks");
         leader.hear(PEER, grant(request.term, ballot, request.campaign.0));
         assert_ne!(leader.raft.role(), Role::Leader);
@@ -348,7 +350,7 @@ fn s6_a_configuration_is_in_force_once_it_is_appended_and_gone_once_it_is_trunca
     let before = message.prev_chain;
     let head = &message.heads[0];
     let kind = EntryKind::Membership(voters([2, 3, 4]).into());
-    message.heads[0] = EntryHead::chained(before, head.position, kind, 0, head.body_digest);
+    message.heads[0] = EntryMetadata::chained(before, head.position, kind, 0, head.body_digest);
     member.hear(PEER, Message::AppendEntries(message));
     assert_eq!(member.raft.status().membership, voters([2, 3, 4]));
     assert_eq!(member.raft.role(), Role::Learner, "it is not counted any more");
@@ -454,7 +456,7 @@ fn t4_2_1_a_learner_votes_yet_never_campaigns_and_is_never_counted() {
     let mut learner = Solo::of(membership, Config::default(), 0, &[]);
     learner.tick(500);
     assert_eq!((learner.raft.role(), learner.raft.term()), (Role::Learner, Term(0)));
-    learner.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
+    learner.hear(PEER, request_vote(ElectionPhase::Vote, 1, (0, 0)));
     assert_eq!(learner.take_vote_responses(), [(Term(1), GRANTED)], "the candidate may know more than it does");
     let mut membership = voters([1, 2, 3]);
     membership.learners.insert(NodeId(4), incarnation(NodeId(4)));
@@ -468,11 +470,11 @@ fn t4_2_1_a_learner_votes_yet_never_campaigns_and_is_never_counted() {
 #[test]
 fn t9_6_a_pre_vote_for_the_present_term_is_granted_while_the_vote_is_free() {
     let mut free = Solo::new(3, &[1]);
-    free.hear(PEER, request_vote(Ballot::PreVote, 3, (1, 1)));
+    free.hear(PEER, request_vote(ElectionPhase::PreVote, 3, (1, 1)));
     assert_eq!(free.take_vote_responses(), [(Term(3), VoteVerdict::Granted)]);
-    free.hear(OTHER, request_vote(Ballot::Vote, 3, (1, 1)));
-    free.hear(PEER, request_vote(Ballot::PreVote, 3, (1, 1)));
-    free.hear(OTHER, request_vote(Ballot::PreVote, 3, (1, 1)));
+    free.hear(OTHER, request_vote(ElectionPhase::Vote, 3, (1, 1)));
+    free.hear(PEER, request_vote(ElectionPhase::PreVote, 3, (1, 1)));
+    free.hear(OTHER, request_vote(ElectionPhase::PreVote, 3, (1, 1)));
     let granted = |verdict| (Term(3), verdict);
     assert_eq!(
         free.take_vote_responses(),
@@ -483,7 +485,7 @@ fn t9_6_a_pre_vote_for_the_present_term_is_granted_while_the_vote_is_free() {
 #[test]
 fn t9_6_a_pre_vote_changes_neither_term_nor_vote() {
     let mut member = Solo::new(3, &[]);
-    member.hear(PEER, request_vote(Ballot::PreVote, 4, (0, 0)));
+    member.hear(PEER, request_vote(ElectionPhase::PreVote, 4, (0, 0)));
     assert_eq!(member.take_vote_responses(), [(Term(4), GRANTED)]);
     assert_eq!((member.raft.term(), member.log.hard_state.voted_for), (Term(3), None));
     let mut cut_off = Solo::new(3, &[]);

@@ -3,8 +3,8 @@
 use std::vec::Vec;
 
 use blockraft_types::message::{
-    AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, ConflictHint, HeartbeatReply,
-    RequestVoteReply, StreamEpoch, TimeoutNow, VoteVerdict,
+    AppendEntries, AppendEntriesReply, AppendVerdict, CampaignId, ConflictHint, ElectionPhase, HeartbeatReply,
+    ReplicationStreamEpoch, RequestVoteReply, TimeoutNow, VoteVerdict,
 };
 use blockraft_types::{BodyDigest, ChainDigest, Incarnation, LogIndex, Message, NodeId, Position, Role, Term};
 
@@ -12,7 +12,7 @@ use super::cluster::voters;
 use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply, request_vote};
 use crate::ready::ProposalRefusal;
 use crate::status::ProgressState;
-use crate::{Alarm, BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft};
+use crate::{BodySizeAndDigest, Config, ConsensusAlarm, Input, Options, PositionWithDigest, ProposalTicket, Raft};
 
 fn matched(index: u64) -> AppendVerdict {
     AppendVerdict::Matched { match_index: LogIndex(index) }
@@ -62,17 +62,18 @@ fn a_committed_entry_is_never_truncated_and_says_so() {
     member.append(OTHER, 2, &[1], &[2], 0);
     assert_eq!(member.terms(), [1, 1]);
     assert_eq!(member.take_append_responses(), []);
-    let expected = Alarm::CommittedConflict { from: OTHER, index: LogIndex(2), ours: Term(1), theirs: Term(2) };
+    let expected =
+        ConsensusAlarm::CommittedConflict { from: OTHER, index: LogIndex(2), ours: Term(1), theirs: Term(2) };
     assert_eq!(member.alarms, [expected]);
 }
 
 #[test]
 fn entries_at_one_position_with_two_digests_are_an_alarm_and_no_acknowledgement() {
     let mut member = Solo::new(1, &[1, 1]);
-    let foreign = LogPoint { chain: ChainDigest::from_bytes([9; 16]), ..member.log.anchor };
+    let foreign = PositionWithDigest { chain: ChainDigest::from_bytes([9; 16]), ..member.log.anchor };
     member.hear(PEER, Message::AppendEntries(append(foreign, 1, &[1], &[1, 1], 0)));
     assert_eq!(member.take_append_responses(), []);
-    assert!(matches!(member.alarms[..], [Alarm::ChainMismatch { from: PEER, .. }]));
+    assert!(matches!(member.alarms[..], [ConsensusAlarm::ChainMismatch { from: PEER, .. }]));
     assert_eq!(member.terms(), [1, 1]);
 }
 
@@ -92,7 +93,7 @@ fn an_append_that_no_leader_makes_is_dropped_with_an_alarm() {
     for bad in [gap(good.clone()), falling, future, broken] {
         let mut member = Solo::new(3, &[]);
         member.hear(PEER, Message::AppendEntries(bad));
-        assert_eq!(member.alarms, [Alarm::MalformedAppend { from: PEER }]);
+        assert_eq!(member.alarms, [ConsensusAlarm::MalformedAppend { from: PEER }]);
         assert_eq!(member.take_append_responses(), []);
         assert!(member.terms().is_empty());
     }
@@ -130,7 +131,7 @@ fn a_leader_does_not_count_its_own_copy_before_it_is_durable() {
     let mut leader = Solo::of(voters([1]), Config::default(), 0, &[]);
     leader.tick(30);
     assert_eq!((leader.raft.role(), leader.raft.commit_index()), (Role::Leader, LogIndex(1)));
-    let body = BodyHead::of(b"a command").expect("small");
+    let body = BodySizeAndDigest::of(b"a command").expect("small");
     leader.step_unpersisted(Input::Propose { ticket: ProposalTicket(1), bodies: [body].into() });
     assert_eq!(leader.raft.commit_index(), LogIndex(1));
     leader.persist();
@@ -155,11 +156,11 @@ fn what_is_committed_but_not_durable_here_is_not_applied_here() {
     leader.acknowledge(PEER, 1, 1);
     leader.acknowledge(OTHER, 1, 1);
     leader.committed.clear();
-    let body = BodyHead::of(b"a command").expect("small");
+    let body = BodySizeAndDigest::of(b"a command").expect("small");
     leader.step_unpersisted(Input::Propose { ticket: ProposalTicket(1), bodies: [body].into() });
     for (peer, index) in [(PEER, 2), (OTHER, 2)] {
         let verdict = matched(index);
-        let stream = StreamEpoch(1);
+        let stream = ReplicationStreamEpoch(1);
         let reply = AppendEntriesReply { term: leader.raft.term(), stream, verdict };
         leader.step_unpersisted(Input::Message { from: peer, message: Message::AppendEntriesReply(reply) });
     }
@@ -189,7 +190,7 @@ fn a_follower_that_denies_what_it_acknowledged_is_fenced_and_the_leader_stays() 
     leader.hear(PEER, heartbeat_reply(1, 1, 0));
     assert!(leader.alarms.is_empty(), "an answer from before the acknowledgement may come late");
     leader.hear(PEER, heartbeat_reply(1, 2, 0));
-    let expected = Alarm::FollowerRegressed { peer: PEER, matched: LogIndex(1), reported: LogIndex(0) };
+    let expected = ConsensusAlarm::FollowerRegressed { peer: PEER, matched: LogIndex(1), reported: LogIndex(0) };
     assert_eq!(leader.alarms, [expected]);
     assert_eq!(leader.raft.status().progress[&PEER].state, ProgressState::Fenced);
     leader.acknowledge(PEER, 1, 1);
@@ -201,11 +202,11 @@ fn a_follower_that_denies_what_it_acknowledged_is_fenced_and_the_leader_stays() 
 fn a_vote_is_kept_when_a_candidate_follows_within_its_term() {
     // hazelcast #16643, eliben/raft #27.
     let mut member = Solo::new(0, &[]);
-    member.hear(PEER, request_vote(Ballot::Vote, 1, (0, 0)));
+    member.hear(PEER, request_vote(ElectionPhase::Vote, 1, (0, 0)));
     member.hear(OTHER, heartbeat(1, 1, 0));
     member.tick(15);
     member.said.clear();
-    member.hear(NodeId(4), request_vote(Ballot::Vote, 1, (9, 9)));
+    member.hear(NodeId(4), request_vote(ElectionPhase::Vote, 1, (9, 9)));
     assert_eq!(member.take_vote_responses(), [(Term(1), VoteVerdict::Refused)]);
 }
 
@@ -213,13 +214,13 @@ fn a_vote_is_kept_when_a_candidate_follows_within_its_term() {
 fn a_refused_pre_vote_spreads_the_higher_term() {
     // hashicorp #605, openraft #1796.
     let mut member = Solo::new(7, &[]);
-    member.hear(PEER, request_vote(Ballot::PreVote, 3, (9, 9)));
+    member.hear(PEER, request_vote(ElectionPhase::PreVote, 3, (9, 9)));
     assert_eq!(member.take_vote_responses(), [(Term(7), VoteVerdict::Refused)]);
     let mut candidate = Solo::new(2, &[]);
     candidate.tick(30);
     let campaign = candidate.last_vote_request().expect("it asks").campaign;
     let term = Term(7);
-    let ballot = Ballot::PreVote;
+    let ballot = ElectionPhase::PreVote;
     let verdict = VoteVerdict::Refused;
     candidate.hear(PEER, Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict }));
     assert_eq!((candidate.raft.role(), candidate.raft.term()), (Role::Follower, Term(7)));
@@ -230,8 +231,8 @@ fn a_pre_vote_for_a_term_to_come_drops_no_vote_of_the_present_one() {
     let mut member = Solo::new(1, &[1]);
     // Both requests arrive before effects are taken. No member is in term 3 yet, so the waiting vote of term 2 is still
     // useful.
-    member.raft.step(Input::Message { from: PEER, message: request_vote(Ballot::Vote, 2, (1, 1)) });
-    member.hear(OTHER, request_vote(Ballot::PreVote, 3, (1, 1)));
+    member.raft.step(Input::Message { from: PEER, message: request_vote(ElectionPhase::Vote, 2, (1, 1)) });
+    member.hear(OTHER, request_vote(ElectionPhase::PreVote, 3, (1, 1)));
     let granted = |term| (Term(term), VoteVerdict::Granted);
     assert_eq!(member.take_vote_responses(), [granted(2), granted(3)]);
 }
@@ -247,7 +248,7 @@ fn late_responses_to_a_campaign_that_is_over_do_not_count() {
     let term = Term(1);
     let verdict = VoteVerdict::Granted;
     for campaign in [old, CampaignId(99)] {
-        let reply = RequestVoteReply { term, ballot: Ballot::PreVote, campaign, verdict };
+        let reply = RequestVoteReply { term, ballot: ElectionPhase::PreVote, campaign, verdict };
         member.hear(PEER, Message::RequestVoteReply(reply));
         assert_eq!(member.raft.role(), Role::PreCandidate);
     }
@@ -265,7 +266,7 @@ fn a_member_of_no_configuration_never_campaigns() {
 fn the_response_of_an_unknown_peer_does_not_end_a_term() {
     let vote_reply = Message::RequestVoteReply(RequestVoteReply {
         term: Term(50),
-        ballot: Ballot::Vote,
+        ballot: ElectionPhase::Vote,
         campaign: CampaignId(1),
         verdict: VoteVerdict::Refused,
     });
@@ -315,7 +316,9 @@ fn a_leader_that_cannot_commit_steps_down_and_waits_for_its_tail_to_be_settled()
         leader.tick(5);
         round += 1;
     }
-    assert!(leader.alarms.contains(&Alarm::CommitStalled { commit_index: LogIndex(0), last_index: LogIndex(1) }));
+    assert!(
+        leader.alarms.contains(&ConsensusAlarm::CommitStalled { commit_index: LogIndex(0), last_index: LogIndex(1) })
+    );
     leader.tick(200);
     assert_eq!(leader.raft.role(), Role::Follower, "it doesn't campaign");
     leader.append(PEER, 2, &[], &[2], 1);
@@ -353,7 +356,7 @@ fn proposals_beyond_the_uncommitted_bound_are_refused_and_one_always_fits() {
         let mut refused = Vec::new();
         for (ticket, sizes) in (1..).zip(sizes) {
             let digest = BodyDigest::of(&[]);
-            let bodies = sizes.iter().map(|&bytes| BodyHead { bytes, digest }).collect();
+            let bodies = sizes.iter().map(|&bytes| BodySizeAndDigest { bytes, digest }).collect();
             leader.raft.step(Input::Propose { ticket: ProposalTicket(ticket), bodies });
             refused
                 .extend(leader.raft.take_ready().refused.into_iter().map(|refused| (refused.ticket.0, refused.reason)));
@@ -375,7 +378,7 @@ fn the_window_of_a_follower_is_bounded_in_messages_and_in_bytes() {
         let mut leader = Solo::of(voters([1, 2, 3]), config, 0, &[]);
         leader.lead();
         leader.acknowledge(PEER, 1, 1);
-        let bodies = std::iter::repeat_n(BodyHead { bytes: size, digest: BodyDigest::of(&[]) }, 20);
+        let bodies = std::iter::repeat_n(BodySizeAndDigest { bytes: size, digest: BodyDigest::of(&[]) }, 20);
         leader.step(Input::Propose { ticket: ProposalTicket(1), bodies: bodies.collect() });
         let progress = leader.raft.status().progress[&PEER];
         assert_eq!(progress.inflight_messages, expected, "entries of {size} bytes");
@@ -395,7 +398,7 @@ fn a_follower_that_needs_compacted_entries_is_offered_a_snapshot_with_every_hear
     solo.log.compact(point);
     solo.raft = Raft::new(Config::default(), 1, solo.log.restored(SELF, LogIndex(3))).expect("sound");
     solo.lead();
-    let stream = StreamEpoch(1);
+    let stream = ReplicationStreamEpoch(1);
     let hint = ConflictHint { term: None, first_index: LogIndex(1), last: Position::ZERO };
     let verdict = AppendVerdict::Conflict { prev_index: LogIndex(3), hint };
     let reply = AppendEntriesReply { term: solo.raft.term(), stream, verdict };
@@ -423,7 +426,7 @@ fn a_follower_that_waits_for_the_payload_of_a_compacted_entry_gets_a_snapshot() 
     [PEER, OTHER].into_iter().for_each(|peer| leader.acknowledge(peer, 1, 1));
     leader.step(Input::Propose {
         ticket: ProposalTicket(1),
-        bodies: Vec::from([BodyHead { bytes: 9, digest: BodyDigest::of(&[]) }]),
+        bodies: Vec::from([BodySizeAndDigest { bytes: 9, digest: BodyDigest::of(&[]) }]),
     });
     leader.acknowledge(OTHER, 1, 2);
     let waits = |round| {
@@ -454,7 +457,7 @@ fn incarnations_are_carried_unchanged() {
 fn the_rest_of_an_append_of_which_a_part_was_let_in_is_not_sent_again() {
     let mut leader = Solo::new(1, &[1, 1]);
     leader.lead();
-    let stream = StreamEpoch(1);
+    let stream = ReplicationStreamEpoch(1);
     let hint = ConflictHint { term: None, first_index: LogIndex(1), last: Position::ZERO };
     let verdict = AppendVerdict::Conflict { prev_index: LogIndex(2), hint };
     let reply = AppendEntriesReply { term: leader.raft.term(), stream, verdict };
@@ -482,14 +485,14 @@ fn a_follower_that_responds_but_stands_still_is_an_alarm() {
         leader.tick(5);
     }
     assert_eq!(leader.raft.role(), Role::Leader);
-    assert_eq!(leader.alarms, [Alarm::FollowerFrozen { peer: PEER, match_index: LogIndex(0) }]);
+    assert_eq!(leader.alarms, [ConsensusAlarm::FollowerFrozen { peer: PEER, match_index: LogIndex(0) }]);
 }
 
 #[test]
 fn a_single_voter_leads_on_however_slow_its_disk_is() {
     let mut leader = Solo::of(voters([1]), Config::default(), 0, &[]);
     leader.tick(30);
-    let body = BodyHead::of(b"a command").expect("small");
+    let body = BodySizeAndDigest::of(b"a command").expect("small");
     leader.step_unpersisted(Input::Propose { ticket: ProposalTicket(1), bodies: [body].into() });
     for _ in 0..2000 {
         leader.step_unpersisted(Input::Tick);

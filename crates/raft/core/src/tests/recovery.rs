@@ -1,11 +1,11 @@
 //! A member whose log lost its end: allowed and forbidden messages, and the end of the recovery.
 
-use blockraft_types::message::{Ballot, TimeoutNow, VoteVerdict};
-use blockraft_types::{ChainDigest, LogIndex, LostTail, Membership, Message, NodeId, Position, Role, Term};
+use blockraft_types::message::{ElectionPhase, TimeoutNow, VoteVerdict};
+use blockraft_types::{ChainDigest, LogIndex, LostLogTail, Membership, Message, NodeId, Position, Role, Term};
 
 use super::cluster::{incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, append, request_vote};
-use crate::{Config, Input, LogPoint, Raft, RestoreError, Snapshot};
+use crate::{Config, Input, PositionWithDigest, Raft, RestoreError, Snapshot};
 
 /// Node 1 of three, formerly in term 3 with five entries, after a start without the last three entries.
 fn bereft() -> Solo {
@@ -17,7 +17,7 @@ fn bereft() -> Solo {
     member
 }
 
-const LOST: LostTail = LostTail { term: Term(3), index: LogIndex(5) };
+const LOST: LostLogTail = LostLogTail { term: Term(3), index: LogIndex(5) };
 
 #[test]
 fn it_leaves_the_term_of_the_loss_and_says_what_it_lost() {
@@ -29,7 +29,7 @@ fn it_leaves_the_term_of_the_loss_and_says_what_it_lost() {
 #[test]
 fn it_gives_no_vote_and_no_pre_vote_however_good_the_candidate_is() {
     let mut member = bereft();
-    for (ballot, term) in [(Ballot::PreVote, 5), (Ballot::Vote, 5), (Ballot::Vote, 9)] {
+    for (ballot, term) in [(ElectionPhase::PreVote, 5), (ElectionPhase::Vote, 5), (ElectionPhase::Vote, 9)] {
         member.hear(PEER, request_vote(ballot, term, (4, 99)));
         let responses = member.take_vote_responses();
         assert!(matches!(responses[..], [(_, VoteVerdict::Refused)]), "{responses:?}");
@@ -78,7 +78,7 @@ fn another_restart_changes_nothing() {
     let mut member = member.restarted();
     assert_eq!(member.raft.lost_tail(), Some(LOST));
     assert_eq!(member.raft.term(), Term(6), "it has left the term of the loss already");
-    member.hear(OTHER, request_vote(Ballot::Vote, 7, (6, 99)));
+    member.hear(OTHER, request_vote(ElectionPhase::Vote, 7, (6, 99)));
     assert!(matches!(member.take_vote_responses()[..], [(Term(7), VoteVerdict::Refused)]));
     member.append(PEER, 7, &[1, 1, 2, 3], &[7], 0);
     assert_eq!(member.raft.lost_tail(), None);
@@ -92,7 +92,7 @@ fn a_snapshot_of_a_later_term_makes_it_good_and_an_older_one_does_not() {
     for (term, lost) in [(3, Some(LOST)), (5, None)] {
         let index = LogIndex(100 + term);
         let chain = ChainDigest::from_bytes([9; 16]);
-        let point = LogPoint { position: Position { term: Term(term), index }, chain };
+        let point = PositionWithDigest { position: Position { term: Term(term), index }, chain };
         let snapshot = Snapshot { point, membership: membership.clone(), membership_index: LogIndex::ZERO };
         member.step(Input::InstallSnapshot(snapshot));
         assert_eq!(member.raft.lost_tail(), lost);
@@ -106,7 +106,7 @@ fn where_the_others_are_no_quorum_it_refuses_to_start() {
         log.lose_after(LogIndex(1));
         Raft::new(Config::default(), 1, log.restored(SELF, LogIndex::ZERO)).map(drop)
     };
-    let lost = LostTail { term: Term(1), index: LogIndex(2) };
+    let lost = LostLogTail { term: Term(1), index: LogIndex(2) };
     let refused = Err(RestoreError::Irrecoverable { id: SELF, lost });
     let joint =
         |outgoing: &[u64]| Membership { outgoing: voters(outgoing.iter().copied()).voters, ..voters([1, 2, 3]) };

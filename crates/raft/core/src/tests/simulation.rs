@@ -11,7 +11,7 @@ use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
 use super::rng::TestRng;
-use crate::ready::ChangeOutcome;
+use crate::ready::MembershipChangeOutcome;
 use crate::{Config, Input, Options, Snapshot};
 
 /// The faults of a run, in thousandths per tick, node or message.
@@ -296,7 +296,9 @@ impl Simulation {
         let seen = self.cluster.raft(caller.unwrap_or(leader)).status();
         let voters = seen.membership.members().map(|(node, _)| node).filter(|_| self.rng.permille(650)).collect();
         let before = self.cluster.raft(leader).status();
-        if let Some(Ok(ChangeOutcome::Begun { .. })) = self.cluster.set_voters(leader, &voters, seen.membership_index) {
+        if let Some(Ok(MembershipChangeOutcome::Begun { .. })) =
+            self.cluster.set_voters(leader, &voters, seen.membership_index)
+        {
             assert_eq!(seen.membership_index, before.membership_index, "an outdated request changed the voters");
             let joint = self.cluster.raft(leader).membership();
             let stays = |(node, _)| joint.voters.contains_key(&node) || joint.learners.contains_key(&node);

@@ -3,15 +3,15 @@
 use blockraft_types::{LogIndex, Message, Role, Term};
 
 use super::solo::{OTHER, PEER, Solo, heartbeat, heartbeat_reply};
-use crate::{Alarm, TransitProgress};
+use crate::{ConsensusAlarm, MessageTransitProgress};
 
 #[test]
 fn only_an_append_of_the_current_term_keeps_a_follower_from_campaigning() {
     for (term, transit, role) in [
-        (2, TransitProgress::AppendArriving, Role::Follower),
-        (1, TransitProgress::AppendArriving, Role::PreCandidate),
-        (2, TransitProgress::RequestArriving, Role::PreCandidate),
-        (2, TransitProgress::Confirmed, Role::PreCandidate),
+        (2, MessageTransitProgress::AppendArriving, Role::Follower),
+        (1, MessageTransitProgress::AppendArriving, Role::PreCandidate),
+        (2, MessageTransitProgress::RequestArriving, Role::PreCandidate),
+        (2, MessageTransitProgress::Confirmed, Role::PreCandidate),
     ] {
         let mut solo = Solo::new(2, &[]);
         solo.hear(PEER, heartbeat(2, 1, 0));
@@ -40,7 +40,7 @@ fn a_commit_stall_is_still_detected_after_a_slow_append() {
             solo.hear(replying, heartbeat_reply(2, round, 0));
             solo.tick(5);
         }
-        assert!(solo.alarms.iter().any(|alarm| matches!(alarm, Alarm::CommitStalled { .. })), "{replying}");
+        assert!(solo.alarms.iter().any(|alarm| matches!(alarm, ConsensusAlarm::CommitStalled { .. })), "{replying}");
     }
 }
 
@@ -48,7 +48,7 @@ fn leader_after_slow_append() -> Solo {
     let mut solo = Solo::new(1, &[]);
     solo.lead();
     for _ in 0..ROUNDS {
-        solo.raft.in_transit(PEER, Term(2), TransitProgress::Confirmed);
+        solo.raft.in_transit(PEER, Term(2), MessageTransitProgress::Confirmed);
         solo.tick(5);
     }
     solo

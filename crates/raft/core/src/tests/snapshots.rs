@@ -1,11 +1,11 @@
 //! Snapshots that a leader offers and a follower installs.
 
-use blockraft_types::message::{InstallSnapshot, InstallSnapshotReply, StreamEpoch};
+use blockraft_types::message::{InstallSnapshot, InstallSnapshotReply, ReplicationStreamEpoch};
 use blockraft_types::{LogIndex, Message, NodeId, Role, Term};
 
 use super::cluster::{incarnation, voters};
 use super::solo::{PEER, Solo};
-use crate::{Input, LogPoint, Snapshot};
+use crate::{Input, PositionWithDigest, Snapshot};
 
 /// Node 1 of three with the given entries, after hearing that node 2 leads term 3 and offers a snapshot of entry 9.
 fn offered(entries: &[u64]) -> (Solo, Snapshot) {
@@ -15,8 +15,8 @@ fn offered(entries: &[u64]) -> (Solo, Snapshot) {
     let mut membership = voters([1, 2, 3]);
     membership.learners.insert(NodeId(7), incarnation(NodeId(7)));
     let snapshot = Snapshot { point: log.last(), membership, membership_index: LogIndex(5) };
-    let LogPoint { position: least, chain: least_chain } = snapshot.point;
-    let offer = InstallSnapshot { term: Term(3), stream: StreamEpoch(4), least, least_chain };
+    let PositionWithDigest { position: least, chain: least_chain } = snapshot.point;
+    let offer = InstallSnapshot { term: Term(3), stream: ReplicationStreamEpoch(4), least, least_chain };
     member.hear(PEER, Message::InstallSnapshot(offer));
     (member, snapshot)
 }
@@ -30,7 +30,8 @@ fn an_installed_snapshot_brings_its_configuration_and_is_acknowledged_only_when_
     member.step_unpersisted(Input::InstallSnapshot(snapshot.clone()));
     assert!(member.take_said().is_empty(), "the disk doesn't have it");
     member.persist();
-    let reply = InstallSnapshotReply { term: Term(3), stream: StreamEpoch(4), last: snapshot.point.position };
+    let reply =
+        InstallSnapshotReply { term: Term(3), stream: ReplicationStreamEpoch(4), last: snapshot.point.position };
     assert_eq!(member.take_said(), [(PEER, Message::InstallSnapshotReply(reply))]);
     let status = member.raft.status();
     assert_eq!((&status.membership, status.commit_index), (&snapshot.membership, LogIndex(9)));
@@ -77,10 +78,10 @@ fn a_snapshot_of_a_later_term_is_not_refused_but_proves_that_term() {
         assert_eq!((status.role, member.raft.term(), status.leader), (Role::Follower, Term(3), None));
         assert_eq!((status.anchor, status.commit_index), (snapshot.point.position, LogIndex(9)));
         member.take_said();
-        let LogPoint { position: least, chain: least_chain } = snapshot.point;
-        let offer = InstallSnapshot { term: Term(3), stream: StreamEpoch(4), least, least_chain };
+        let PositionWithDigest { position: least, chain: least_chain } = snapshot.point;
+        let offer = InstallSnapshot { term: Term(3), stream: ReplicationStreamEpoch(4), least, least_chain };
         member.hear(PEER, Message::InstallSnapshot(offer));
-        let reply = InstallSnapshotReply { term: Term(3), stream: StreamEpoch(4), last: least };
+        let reply = InstallSnapshotReply { term: Term(3), stream: ReplicationStreamEpoch(4), last: least };
         assert_eq!(member.take_said(), [(PEER, Message::InstallSnapshotReply(reply))]);
     }
 }
@@ -91,9 +92,9 @@ fn whatever_is_offered_twice_gets_two_responses() {
     let (mut member, snapshot) = offered(&[]);
     member.step(Input::InstallSnapshot(snapshot.clone()));
     member.take_said();
-    let LogPoint { position: least, chain: least_chain } = snapshot.point;
-    let offer = InstallSnapshot { term: Term(3), stream: StreamEpoch(5), least, least_chain };
+    let PositionWithDigest { position: least, chain: least_chain } = snapshot.point;
+    let offer = InstallSnapshot { term: Term(3), stream: ReplicationStreamEpoch(5), least, least_chain };
     member.hear(PEER, Message::InstallSnapshot(offer));
-    let reply = InstallSnapshotReply { term: Term(3), stream: StreamEpoch(5), last: least };
+    let reply = InstallSnapshotReply { term: Term(3), stream: ReplicationStreamEpoch(5), last: least };
     assert_eq!(member.take_said(), [(PEER, Message::InstallSnapshotReply(reply))]);
 }

@@ -3,18 +3,21 @@
 use std::vec::Vec;
 
 use blockraft_types::message::{
-    AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, Heartbeat, HeartbeatReply,
-    ReadRound, RequestVote, RequestVoteReply, StreamEpoch, VoteVerdict,
+    AppendEntries, AppendEntriesReply, AppendVerdict, CampaignId, CampaignReason, ElectionPhase, Heartbeat,
+    HeartbeatReply, ReadRound, ReplicationStreamEpoch, RequestVote, RequestVoteReply, VoteVerdict,
 };
 use blockraft_types::{
-    BodyDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, HardState, LogIndex, Membership,
-    MembershipChange, Message, NodeId, PersistTicket, Position, Role, Term,
+    BodyDigest, ClusterId, EntryKind, EntryMetadata, GroupId, HardState, LogIndex, Membership, MembershipChange,
+    MembershipChangeRefusal, Message, NodeId, PersistTicket, Position, Role, Term,
 };
 
 use super::cluster::voters;
 use super::image::Image;
-use crate::ready::{ChangeOutcome, CommittedRange};
-use crate::{Alarm, ChangeTicket, Config, Input, LogPoint, Raft, SealedMessage, Snapshot, SnapshotOffer};
+use crate::ready::{CommittedRange, MembershipChangeOutcome};
+use crate::{
+    Config, ConsensusAlarm, Input, MembershipChangeTicket, MessageAwaitingPersist, PositionWithDigest, Raft, Snapshot,
+    SnapshotOffer,
+};
 
 pub(super) const SELF: NodeId = NodeId(1);
 pub(super) const PEER: NodeId = NodeId(2);
@@ -26,14 +29,14 @@ pub(super) struct Solo {
     pub(super) raft: Raft,
     pub(super) log: Image,
     pub(super) said: Vec<(NodeId, Message)>,
-    pub(super) alarms: Vec<Alarm>,
+    pub(super) alarms: Vec<ConsensusAlarm>,
     pub(super) committed: Vec<CommittedRange>,
     pub(super) config: Config,
     wanted: Option<SnapshotOffer>,
     /// The responses to requested membership changes.
-    pub(super) responses: Vec<Result<ChangeOutcome, ChangeRefusal>>,
+    pub(super) responses: Vec<Result<MembershipChangeOutcome, MembershipChangeRefusal>>,
     tickets: Vec<PersistTicket>,
-    sealed: Vec<SealedMessage>,
+    sealed: Vec<MessageAwaitingPersist>,
 }
 
 impl Solo {
@@ -43,7 +46,7 @@ impl Solo {
     }
 
     pub(super) fn of(membership: Membership, config: Config, term: u64, entries: &[u64]) -> Self {
-        let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
+        let genesis = PositionWithDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
         let mut log = Image::empty(genesis, membership);
         log.hard_state = HardState { term: Term(term), voted_for: None };
         log.heads = entries_after(log.anchor, entries);
@@ -207,45 +210,48 @@ impl Solo {
     }
 
     /// Asks for another configuration and returns the response.
-    pub(super) fn change(&mut self, change: MembershipChange) -> Result<ChangeOutcome, ChangeRefusal> {
-        self.step(Input::ChangeMembership { ticket: ChangeTicket(1), change });
+    pub(super) fn change(
+        &mut self,
+        change: MembershipChange,
+    ) -> Result<MembershipChangeOutcome, MembershipChangeRefusal> {
+        self.step(Input::ChangeMembership { ticket: MembershipChangeTicket(1), change });
         self.responses.pop().expect("every change is answered")
     }
 
     /// `peer` acknowledges the leader's log up to `match_index` in `stream`.
     pub(super) fn acknowledge(&mut self, peer: NodeId, stream: u64, match_index: u64) {
         let verdict = AppendVerdict::Matched { match_index: LogIndex(match_index) };
-        let reply = AppendEntriesReply { term: self.raft.term(), stream: StreamEpoch(stream), verdict };
+        let reply = AppendEntriesReply { term: self.raft.term(), stream: ReplicationStreamEpoch(stream), verdict };
         self.hear(peer, Message::AppendEntriesReply(reply));
     }
 }
 
 /// Entries of the given terms after `point`. Equal positions after equal entries give equal entries.
-pub(super) fn entries_after(point: LogPoint, terms: &[u64]) -> Vec<EntryHead> {
+pub(super) fn entries_after(point: PositionWithDigest, terms: &[u64]) -> Vec<EntryMetadata> {
     let mut last = point;
     let mut heads = Vec::new();
     for term in terms {
         let position = Position { term: Term(*term), index: last.position.index.next() };
         let digest = BodyDigest::of(&position.index.0.to_le_bytes());
-        let head = EntryHead::chained(last.chain, position, EntryKind::Command, 10, digest);
-        last = LogPoint { position, chain: head.chain };
+        let head = EntryMetadata::chained(last.chain, position, EntryKind::Command, 10, digest);
+        last = PositionWithDigest { position, chain: head.chain };
         heads.push(head);
     }
     heads
 }
 
 pub(super) fn append(
-    genesis: LogPoint,
+    genesis: PositionWithDigest,
     term: u64,
     before: &[u64],
     entries: &[u64],
     leader_commit: u64,
 ) -> AppendEntries {
     let heads = entries_after(genesis, before);
-    let prev = heads.last().map_or(genesis, |head| LogPoint { position: head.position, chain: head.chain });
+    let prev = heads.last().map_or(genesis, |head| PositionWithDigest { position: head.position, chain: head.chain });
     AppendEntries {
         term: Term(term),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: prev.position,
         prev_chain: prev.chain,
         heads: entries_after(prev, entries),
@@ -253,7 +259,7 @@ pub(super) fn append(
     }
 }
 
-pub(super) fn request_vote(ballot: Ballot, term: u64, last: (u64, u64)) -> Message {
+pub(super) fn request_vote(ballot: ElectionPhase, term: u64, last: (u64, u64)) -> Message {
     Message::RequestVote(RequestVote {
         term: Term(term),
         ballot,

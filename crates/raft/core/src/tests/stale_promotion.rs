@@ -4,7 +4,7 @@ use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::solo::{OTHER, PEER, Solo, heartbeat_reply};
-use crate::{Alarm, Config};
+use crate::{Config, ConsensusAlarm};
 
 const LEARNER: NodeId = NodeId(4);
 
@@ -46,8 +46,9 @@ fn a_learner_gets_entries_from_the_first_commit_of_the_term_and_is_not_called_fr
         leader.tick(5);
     }
     assert!(!is_served(&leader, LEARNER));
-    let is_frozen =
-        |node| leader.alarms.iter().any(|alarm| matches!(alarm, Alarm::FollowerFrozen { peer, .. } if *peer == node));
+    let is_frozen = |node| {
+        leader.alarms.iter().any(|alarm| matches!(alarm, ConsensusAlarm::FollowerFrozen { peer, .. } if *peer == node))
+    };
     assert!(is_frozen(PEER) && !is_frozen(LEARNER), "{:?}", leader.alarms);
     leader.acknowledge(PEER, 1, 1);
     assert_eq!(leader.raft.commit_index(), LogIndex(1));

@@ -5,12 +5,14 @@ use std::string::{String, ToString};
 use std::vec::Vec;
 
 use blockraft_types::message::{AppendVerdict, CampaignReason};
-use blockraft_types::{ChangeRefusal, EntryHead, EntryKind, HardState, LogIndex, Membership, Message, NodeId};
+use blockraft_types::{
+    EntryKind, EntryMetadata, HardState, LogIndex, Membership, MembershipChangeRefusal, Message, NodeId,
+};
 
-use crate::LogPoint;
-use crate::ready::{ActiveMembership, ChangeOutcome, MembershipStatus, StateChange};
+use crate::PositionWithDigest;
+use crate::ready::{ActiveMembership, MembershipChangeOutcome, MembershipStatus, RoleChange};
 
-pub(super) fn state(id: NodeId, state: &StateChange) -> String {
+pub(super) fn state(id: NodeId, state: &RoleChange) -> String {
     let leader = match state.leader {
         Some(leader) if leader != id => format!(", led by {leader:?}"),
         _ => String::new(),
@@ -18,10 +20,10 @@ pub(super) fn state(id: NodeId, state: &StateChange) -> String {
     format!("{id:?} is {} in {:?}{leader}", state.role, state.term)
 }
 
-pub(super) fn change(id: NodeId, outcome: &Result<ChangeOutcome, ChangeRefusal>) -> String {
+pub(super) fn change(id: NodeId, outcome: &Result<MembershipChangeOutcome, MembershipChangeRefusal>) -> String {
     match outcome {
-        Ok(ChangeOutcome::AlreadySo) => format!("{id:?} says that it is so already"),
-        Ok(ChangeOutcome::Begun { position }) => format!("{id:?} begins the change at {position}"),
+        Ok(MembershipChangeOutcome::AlreadySo) => format!("{id:?} says that it is so already"),
+        Ok(MembershipChangeOutcome::Begun { position }) => format!("{id:?} begins the change at {position}"),
         Err(refusal) => format!("{id:?} refuses the change: {refusal}"),
     }
 }
@@ -55,10 +57,10 @@ fn members(membership: &Membership) -> String {
 
 pub(super) fn batch(
     id: NodeId,
-    reset: Option<LogPoint>,
+    reset: Option<PositionWithDigest>,
     hard_state: Option<HardState>,
     truncate_from: Option<LogIndex>,
-    heads: &[EntryHead],
+    heads: &[EntryMetadata],
 ) -> String {
     let mut parts: Vec<String> = Vec::new();
     parts.extend(reset.map(|point| format!("a log that begins after {}", point.position)));
@@ -105,7 +107,7 @@ pub(super) fn message(from: NodeId, to: NodeId, message: &Message) -> String {
     format!("{from:?} -> {to:?} {name} {term:?}: {rest}")
 }
 
-fn entries(heads: &[EntryHead]) -> Option<String> {
+fn entries(heads: &[EntryMetadata]) -> Option<String> {
     let positions = heads.iter().map(|head| match &head.kind {
         EntryKind::Blank => format!("{} blank", head.position),
         EntryKind::Command => head.position.to_string(),

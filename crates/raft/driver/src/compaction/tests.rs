@@ -1,14 +1,14 @@
 use blockraft_types::LogIndex;
 
-use super::{Compaction, CompactionLimits};
+use super::{CompactionLimits, LogCompactionTracker};
 use crate::config::CompactionPolicy;
 
 const POLICY: CompactionPolicy =
     CompactionPolicy { entries_max: 100, bytes_max: 10_000, entries_kept: 40, bytes_kept: 4_000, ticks_max: 1_000 };
 
 /// A log of `entries`, each with `bytes` of body.
-fn log(entries: u64, bytes: u64) -> Compaction {
-    let mut log = Compaction::new(POLICY, LogIndex::ZERO);
+fn log(entries: u64, bytes: u64) -> LogCompactionTracker {
+    let mut log = LogCompactionTracker::new(POLICY, LogIndex::ZERO);
     (1..=entries).for_each(|index| log.appended(LogIndex(index), bytes));
     log
 }
@@ -70,7 +70,7 @@ fn nothing_is_kept_for_others_when_space_is_needed() {
 
 #[test]
 fn a_log_that_a_restart_found_counts_in_full() {
-    let mut log = Compaction::new(POLICY, LogIndex::ZERO);
+    let mut log = LogCompactionTracker::new(POLICY, LogIndex::ZERO);
     log.appended(LogIndex(50), 0);
     assert!(!log.wants_flush(1, reach(50, 50), None));
     log.found(&[(LogIndex(20), 6_000), (LogIndex(50), 6_000)]);
@@ -78,8 +78,8 @@ fn a_log_that_a_restart_found_counts_in_full() {
     assert!(log.wants_flush(1, reach(50, 50), None));
 }
 
-fn default_log(entries: u64, bytes: u64) -> Compaction {
-    let mut log = Compaction::new(CompactionPolicy::default(), LogIndex::ZERO);
+fn default_log(entries: u64, bytes: u64) -> LogCompactionTracker {
+    let mut log = LogCompactionTracker::new(CompactionPolicy::default(), LogIndex::ZERO);
     (1..=entries).for_each(|index| log.appended(LogIndex(index), bytes));
     log
 }
@@ -133,7 +133,7 @@ fn uncommitted_entries_never_make_a_follower_hold_back_appends() {
 
 #[test]
 fn a_full_log_can_always_be_compacted_below_its_limit() {
-    let truncated = |mut log: Compaction| {
+    let truncated = |mut log: LogCompactionTracker| {
         log.truncated(LogIndex(2));
         log
     };

@@ -38,7 +38,7 @@ impl Driver {
         parts: DriverParts<SM, G>,
         sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
-        Self::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::InLoop), sleep_until)
+        Self::start_as_future_with(config, parts, DriverFutureOptions::new(ApplyMode::InLoop), sleep_until)
     }
 
     /// As [`start_as_future`](Self::start_as_future), with a choice of the clock and of where the state machine runs.
@@ -49,7 +49,7 @@ impl Driver {
     pub fn start_as_future_with<SM: StateMachine, G: AppendGate, S: Future + Send>(
         config: DriverConfig,
         parts: DriverParts<SM, G>,
-        options: FutureOptions,
+        options: DriverFutureOptions,
         mut sleep_until: impl FnMut(Instant) -> S + Send,
     ) -> Result<(DriverHandle<SM, G>, impl Future<Output = ()> + Send), StartError> {
         let (raft, apply) = match options.apply {
@@ -62,7 +62,7 @@ impl Driver {
         };
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
-        let mut polled = PolledLoop { running: Some((raft, apply)), items: VecDeque::new() };
+        let mut polled = DriverLoopFuture { running: Some((raft, apply)), items: VecDeque::new() };
         let future = async move {
             let mut timer = pin!(sleep_until(first_tick));
             let turns = poll_fn(|context| {
@@ -83,7 +83,7 @@ impl Driver {
 
 /// The options of [`Driver::start_as_future_with`].
 #[derive(Debug)]
-pub struct FutureOptions {
+pub struct DriverFutureOptions {
     apply: ApplyMode,
     now: fn() -> Instant,
 }
@@ -104,7 +104,7 @@ pub enum ApplyMode {
     Queue(Arc<ApplyQueue>),
 }
 
-impl FutureOptions {
+impl DriverFutureOptions {
     /// Creates options that use the system clock.
     #[must_use]
     pub const fn new(apply: ApplyMode) -> Self {
@@ -120,13 +120,13 @@ impl FutureOptions {
 }
 
 /// A loop that runs while polled, and stops when dropped.
-struct PolledLoop<O: Send + 'static, G: AppendGate> {
+struct DriverLoopFuture<O: Send + 'static, G: AppendGate> {
     /// `None` once the driver has stopped.
     running: Option<(DriverLoop<O, G>, ApplyThread)>,
     items: VecDeque<InboxItem<O, G::Event>>,
 }
 
-impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
+impl<O: Send + 'static, G: AppendGate> DriverLoopFuture<O, G> {
     /// Runs a few iterations of the loop, and registers `waker` for further items. Returns the time of the next tick,
     /// or `None` once the driver has stopped.
     fn run_interleaved(&mut self, waker: &Waker) -> Option<Instant> {
@@ -174,7 +174,7 @@ impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
     }
 }
 
-impl<O: Send + 'static, G: AppendGate> Drop for PolledLoop<O, G> {
+impl<O: Send + 'static, G: AppendGate> Drop for DriverLoopFuture<O, G> {
     fn drop(&mut self) {
         self.end(StopReason::Cancelled);
     }

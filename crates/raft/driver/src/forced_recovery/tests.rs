@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_core::{Config, Input, LogPoint, Raft, RestoreError};
-use blockraft_log::{Anchor, Batch, LogStore, MemoryDisk, MemoryLog, SyncBehavior};
-use blockraft_types::message::{Ballot, CampaignId, CampaignReason, Heartbeat, ReadRound, RequestVote, VoteVerdict};
+use blockraft_core::{Config, Input, PositionWithDigest, Raft, RestoreError};
+use blockraft_log::{Anchor, LogStore, LogWriteBatch, MemoryDisk, MemoryLog, SyncBehavior};
+use blockraft_types::message::{
+    CampaignId, CampaignReason, ElectionPhase, Heartbeat, ReadRound, RequestVote, VoteVerdict,
+};
 use blockraft_types::{
-    BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex,
-    LostTail, Membership, Message, NodeId, PersistNumber, PersistTicket, Position, Role, Term,
+    BodyDigest, ChainDigest, ClusterId, Entry, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex,
+    LostLogTail, Membership, Message, NodeId, PersistBatchNumber, PersistTicket, Position, Role, Term,
 };
 use bytes::Bytes;
 
-use super::{RecoveryBatch, RecoveryPlan, RecoveryRefusal, SurvivorState, TERMS_AHEAD, append};
+use super::{ForcedRecoveryBatch, ForcedRecoveryPlan, ForcedRecoveryRefusal, SurvivorState, TERMS_AHEAD, append};
 use crate::restore::{PersistedState, restore};
 
 const GROUP: GroupId = GroupId(0);
@@ -20,7 +22,7 @@ const SURVIVOR: NodeId = NodeId(1);
 #[test]
 fn the_survivor_alone_votes_in_a_term_of_its_own_and_all_others_are_removed() {
     let log = Log::of(voters([1, 2, 3])).holding([blank(4), blank(5)]);
-    let RecoveryBatch { hard_state, entry, removed } = log.succession([2, 3]);
+    let ForcedRecoveryBatch { hard_state, entry, removed } = log.succession([2, 3]);
     let term = Term(5 + TERMS_AHEAD);
     assert_eq!(entry.head.position, Position { term, index: LogIndex(3) });
     assert_eq!(hard_state, HardState { term, voted_for: Some(SURVIVOR) });
@@ -71,7 +73,7 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
     let round = ReadRound(1);
     let commit = LogIndex(1);
     let lead = Message::Heartbeat(Heartbeat { term: last.term, round, commit, held_by_all: LogIndex::ZERO });
-    for message in [ask(Ballot::PreVote), ask(Ballot::Vote), lead] {
+    for message in [ask(ElectionPhase::PreVote), ask(ElectionPhase::Vote), lead] {
         raft.step(Input::Message { from: NodeId(2), message });
         let responses = log.perform(&mut raft);
         let granted = |response: &Message| matches!(response, Message::RequestVoteReply(reply) if reply.verdict == VoteVerdict::Granted);
@@ -87,8 +89,8 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
 fn repeated_it_is_so_already_and_nothing_is_appended() {
     let mut log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
     log.recover([2, 3]);
-    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
-    assert_eq!(log.survivor_state().plan(&nodes([3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(ForcedRecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([3])), Ok(ForcedRecoveryPlan::AlreadySo));
 }
 
 #[test]
@@ -104,13 +106,13 @@ fn after_a_power_cut_in_the_middle_it_is_done_from_the_same_log_again() {
     log.recover([2, 3]);
     log.disk.cut_power();
     log.store = log.disk.open();
-    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Ok(ForcedRecoveryPlan::AlreadySo));
 }
 
 #[test]
 fn members_that_the_survivor_never_heard_of_are_removed_as_well() {
     let log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
-    let RecoveryBatch { entry, removed, .. } = log.succession([2, 3, 5]);
+    let ForcedRecoveryBatch { entry, removed, .. } = log.succession([2, 3, 5]);
     assert_eq!(removed, nodes([2, 3, 5]));
     let EntryKind::Membership(alone) = entry.head.kind else { panic!("a configuration") };
     assert_eq!(alone.next_id(), NodeId(6));
@@ -121,7 +123,7 @@ fn members_that_the_survivor_never_heard_of_are_removed_as_well() {
 fn a_joint_configuration_that_was_never_committed_gives_way_and_its_ids_are_used_up() {
     let joint = Membership { outgoing: voters([1, 2, 3]).voters, ..voters([1, 4, 5]) };
     let log = Log::of(voters([1, 2, 3])).holding([blank(4), (4, EntryKind::Membership(Box::new(joint)))]);
-    let RecoveryBatch { entry, removed, .. } = log.succession([2, 3]);
+    let ForcedRecoveryBatch { entry, removed, .. } = log.succession([2, 3]);
     assert_eq!(removed, nodes([2, 3, 4, 5]));
     assert_eq!(
         entry.head.kind,
@@ -163,7 +165,7 @@ fn a_learner_may_be_the_survivor() {
 
 #[test]
 fn it_is_refused_as_long_as_those_who_are_left_can_elect_a_leader() {
-    let quorum = |left: &[u64]| Err(RecoveryRefusal::QuorumLeft { voters: nodes(left.iter().copied()) });
+    let quorum = |left: &[u64]| Err(ForcedRecoveryRefusal::QuorumLeft { voters: nodes(left.iter().copied()) });
     assert_eq!(Log::of(voters([1])).survivor_state().plan(&nodes([])), quorum(&[1]), "healthy and alone");
     assert_eq!(Log::of(voters([1, 2, 3])).survivor_state().plan(&nodes([])), quorum(&[1, 2, 3]));
     assert_eq!(Log::of(voters([1, 2, 3])).survivor_state().plan(&nodes([3])), quorum(&[1, 2]));
@@ -178,13 +180,16 @@ fn ids_that_cannot_be_lost_are_refused_by_name() {
     let refused =
         |members: Membership, lost: &[u64]| Log::of(members).survivor_state().plan(&nodes(lost.iter().copied()));
     let node = NodeId(1);
-    assert_eq!(refused(voters([1, 2, 3]), &[1, 2]), Err(RecoveryRefusal::SurvivorLost { node }));
+    assert_eq!(refused(voters([1, 2, 3]), &[1, 2]), Err(ForcedRecoveryRefusal::SurvivorLost { node }));
     let node = NodeId(3);
     let lacking = Membership { removed_through: Some(node), ..voters([1, 2, 4]) };
-    assert_eq!(refused(lacking, &[2, 3, 4]), Err(RecoveryRefusal::UnknownLost { node }));
+    assert_eq!(refused(lacking, &[2, 3, 4]), Err(ForcedRecoveryRefusal::UnknownLost { node }));
     let node = NodeId(u64::MAX);
     let known = NodeId(3);
-    assert_eq!(refused(voters([1, 2, 3]), &[2, 3, u64::MAX]), Err(RecoveryRefusal::ImplausibleLost { node, known }));
+    assert_eq!(
+        refused(voters([1, 2, 3]), &[2, 3, u64::MAX]),
+        Err(ForcedRecoveryRefusal::ImplausibleLost { node, known })
+    );
 }
 
 #[test]
@@ -192,12 +197,12 @@ fn a_log_of_somebody_who_is_no_member_is_nobodys_to_go_on_with() {
     let node = SURVIVOR;
     assert_eq!(
         Log::of(voters([2, 3])).survivor_state().plan(&nodes([2, 3])),
-        Err(RecoveryRefusal::NotAMember { node }),
+        Err(ForcedRecoveryRefusal::NotAMember { node }),
         "a node that joins and was never told of it"
     );
     let mut copied = Log::of(voters([1, 2, 3])).survivor_state();
     copied.incarnation = Incarnation::from_bytes([9; 16]);
-    assert_eq!(copied.plan(&nodes([2, 3])), Err(RecoveryRefusal::OtherIncarnation { node }));
+    assert_eq!(copied.plan(&nodes([2, 3])), Err(ForcedRecoveryRefusal::OtherIncarnation { node }));
 }
 
 #[test]
@@ -205,7 +210,7 @@ fn there_is_an_end_to_terms() {
     let mut log = Log::of(voters([1, 2, 3]));
     let term = Term(u64::MAX - 1);
     log.persist(Some(HardState { term, voted_for: None }), Vec::new());
-    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Err(RecoveryRefusal::NoTermLeft { term }));
+    assert_eq!(log.survivor_state().plan(&nodes([2, 3])), Err(ForcedRecoveryRefusal::NoTermLeft { term }));
 }
 
 /// A group of one or two members can't start if a log lost its end (`RestoreError::Irrecoverable`); a forced recovery
@@ -220,7 +225,8 @@ fn a_lost_tail_counts_as_a_lost_vote_and_is_made_good() {
         log.store = log.disk.open();
         assert!(matches!(log.try_start(), Err(RestoreError::Irrecoverable { .. })));
 
-        let RecoveryPlan::Append(succession) = log.survivor_state().plan(&nodes(lost.iter().copied())).unwrap() else {
+        let ForcedRecoveryPlan::Append(succession) = log.survivor_state().plan(&nodes(lost.iter().copied())).unwrap()
+        else {
             panic!("needed")
         };
         assert_eq!(succession.entry.head.position, Position { term: Term(6 + TERMS_AHEAD), index: LogIndex(2) });
@@ -234,13 +240,13 @@ fn a_lost_tail_counts_as_a_lost_vote_and_is_made_good() {
 #[test]
 fn of_three_one_that_lost_its_tail_is_repaired_by_the_others_and_not_forced() {
     let mut survivor_state = Log::of(voters([1, 2, 3])).holding([blank(4)]).survivor_state();
-    survivor_state.lost_tail = Some(LostTail { term: Term(4), index: LogIndex(8) });
+    survivor_state.lost_tail = Some(LostLogTail { term: Term(4), index: LogIndex(8) });
     let voters = nodes([2, 3]);
-    assert_eq!(survivor_state.plan(&nodes([])), Err(RecoveryRefusal::QuorumLeft { voters }));
+    assert_eq!(survivor_state.plan(&nodes([])), Err(ForcedRecoveryRefusal::QuorumLeft { voters }));
     // Node 3 has an intact log: going on from the survivor's log would give up entries of node 3.
-    let held = RecoveryRefusal::HeldByOthers { node: SURVIVOR, voters: nodes([3]) };
+    let held = ForcedRecoveryRefusal::HeldByOthers { node: SURVIVOR, voters: nodes([3]) };
     assert_eq!(survivor_state.plan(&nodes([2])), Err(held));
-    assert!(matches!(survivor_state.plan(&nodes([2, 3])), Ok(RecoveryPlan::Append(_))));
+    assert!(matches!(survivor_state.plan(&nodes([2, 3])), Ok(ForcedRecoveryPlan::Append(_))));
 }
 
 /// A control: the test above must notice a recovery that gives up entries of node 3.
@@ -264,7 +270,8 @@ impl Log {
     fn of(born: Membership) -> Self {
         let disk = MemoryDisk::new();
         let mut store = disk.open();
-        let LogPoint { position, chain } = LogPoint::genesis(ClusterId::from_bytes([9; 16]), GROUP, &born);
+        let PositionWithDigest { position, chain } =
+            PositionWithDigest::genesis(ClusterId::from_bytes([9; 16]), GROUP, &born);
         store.create_group(GROUP, Anchor { position, chain }).unwrap();
         Self { disk, store, born }
     }
@@ -280,8 +287,8 @@ impl Log {
     }
 
     fn persist(&mut self, hard_state: Option<HardState>, entries: Vec<Entry>) {
-        let ticket = PersistTicket::new(GROUP, PersistNumber(1));
-        self.store.persist(vec![Batch { hard_state, entries, ..Batch::new(ticket) }]).unwrap();
+        let ticket = PersistTicket::new(GROUP, PersistBatchNumber(1));
+        self.store.persist(vec![LogWriteBatch { hard_state, entries, ..LogWriteBatch::new(ticket) }]).unwrap();
     }
 
     fn survivor_state(&self) -> SurvivorState {
@@ -289,9 +296,9 @@ impl Log {
         SurvivorState::new((SURVIVOR, incarnation(1)), &state, LogIndex::ZERO, (LogIndex::ZERO, self.born.clone()))
     }
 
-    fn succession<const N: usize>(&self, lost: [u64; N]) -> RecoveryBatch {
+    fn succession<const N: usize>(&self, lost: [u64; N]) -> ForcedRecoveryBatch {
         match self.survivor_state().plan(&nodes(lost)) {
-            Ok(RecoveryPlan::Append(succession)) => *succession,
+            Ok(ForcedRecoveryPlan::Append(succession)) => *succession,
             other => panic!("{other:?}"),
         }
     }
@@ -338,7 +345,7 @@ impl Log {
             told.extend(ready.messages.into_iter().map(|outgoing| outgoing.message));
             let Some(persist) = ready.persist else { return told };
             let entries = persist.heads.into_iter().map(|head| Entry { head, body: Bytes::new() }).collect();
-            let batch = Batch { hard_state: persist.hard_state, entries, ..Batch::new(persist.ticket) };
+            let batch = LogWriteBatch { hard_state: persist.hard_state, entries, ..LogWriteBatch::new(persist.ticket) };
             for receipt in self.store.persist(vec![batch]).unwrap() {
                 let sealed = ready.sealed.iter().map(|sealed| sealed.clone().open(&receipt));
                 told.extend(sealed.filter_map(Result::ok).map(|(_, message)| message));
@@ -353,7 +360,7 @@ fn blank(term: u64) -> (u64, EntryKind) {
 }
 
 fn entry(previous: ChainDigest, position: Position, kind: EntryKind) -> Entry {
-    Entry { head: EntryHead::chained(previous, position, kind, 0, BodyDigest::of(&[])), body: Bytes::new() }
+    Entry { head: EntryMetadata::chained(previous, position, kind, 0, BodyDigest::of(&[])), body: Bytes::new() }
 }
 
 fn voters(ids: impl IntoIterator<Item = u64>) -> Membership {

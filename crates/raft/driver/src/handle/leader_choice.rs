@@ -7,7 +7,7 @@ use crate::handle::DriverHandle;
 use crate::state_machine::StateMachine;
 
 impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
-    /// Sets this member's [priority](crate::MemberCondition::priority). Call it before the first report is sent.
+    /// Sets this member's [priority](crate::MemberHealthReport::priority). Call it before the first report is sent.
     #[doc(hidden)]
     pub fn set_leader_priority(&self, priority: i32) {
         self.shared.choice.lock().priority = priority;

@@ -1,7 +1,7 @@
 use blockraft_transport::Peer;
 use blockraft_types::message::{
-    AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, Heartbeat, HeartbeatReply, ReadRound,
-    RequestVote, RequestVoteReply, StreamEpoch, VoteVerdict,
+    AppendEntriesReply, AppendVerdict, CampaignId, CampaignReason, ElectionPhase, Heartbeat, HeartbeatReply, ReadRound,
+    ReplicationStreamEpoch, RequestVote, RequestVoteReply, VoteVerdict,
 };
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 
@@ -24,17 +24,17 @@ fn named(term: u64) -> Message {
 fn acknowledged(term: u64, index: u64) -> Message {
     let term = Term(term);
     let verdict = AppendVerdict::Matched { match_index: LogIndex(index) };
-    Message::AppendEntriesReply(AppendEntriesReply { term, stream: StreamEpoch(1), verdict })
+    Message::AppendEntriesReply(AppendEntriesReply { term, stream: ReplicationStreamEpoch(1), verdict })
 }
 
-fn asks(ballot: Ballot) -> Message {
+fn asks(ballot: ElectionPhase) -> Message {
     let term = Term(9);
     let campaign = CampaignId(1);
     let last = Position::ZERO;
     Message::RequestVote(RequestVote { term, ballot, campaign, reason: CampaignReason::Timeout, last })
 }
 
-fn grants(ballot: Ballot) -> Message {
+fn grants(ballot: ElectionPhase) -> Message {
     let term = Term(9);
     let campaign = CampaignId(1);
     Message::RequestVoteReply(RequestVoteReply { term, ballot, campaign, verdict: VoteVerdict::Granted })
@@ -67,14 +67,14 @@ fn the_highest_term_and_what_was_acknowledged_in_it_are_remembered_over_restarts
 
 #[test]
 fn neither_a_pre_vote_nor_who_grants_one_has_made_its_term_durable() {
-    assert_eq!(after([asks(Ballot::PreVote), grants(Ballot::PreVote)]), past(0, 0));
+    assert_eq!(after([asks(ElectionPhase::PreVote), grants(ElectionPhase::PreVote)]), past(0, 0));
 }
 
 #[test]
 fn a_vote_is_remembered_by_who_got_it() {
-    assert_eq!(after([grants(Ballot::Vote)]), HighWaterMark { voted_for: Some(NodeId(1)), ..past(9, 0) });
+    assert_eq!(after([grants(ElectionPhase::Vote)]), HighWaterMark { voted_for: Some(NodeId(1)), ..past(9, 0) });
     assert_eq!(
-        after([asks(Ballot::Vote)]),
+        after([asks(ElectionPhase::Vote)]),
         HighWaterMark { voted_for: Some(NodeId(2)), ..past(9, 0) },
         "it votes for itself"
     );

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 
-use super::DecodeMarksError;
+use super::DecodeHighWaterError;
 use crate::high_water::{HighWaterMark, HighWaterMarks};
 
 /// Node 2 voted for node 1 in term 9, node 3 acknowledged entry 40 in term 7.
@@ -34,12 +34,12 @@ fn hex(bytes: &[u8]) -> String {
 fn a_torn_or_changed_witness_is_none_and_never_another_one() {
     let bytes = some().encode();
     for length in 0..bytes.len() {
-        assert_eq!(HighWaterMarks::decode(&bytes[..length]), Err(DecodeMarksError::Damaged), "{length} bytes");
+        assert_eq!(HighWaterMarks::decode(&bytes[..length]), Err(DecodeHighWaterError::Damaged), "{length} bytes");
     }
     for at in 0..bytes.len() {
         let mut bytes = bytes.clone();
         bytes[at] ^= 1;
-        assert_eq!(HighWaterMarks::decode(&bytes), Err(DecodeMarksError::Damaged), "byte {at}");
+        assert_eq!(HighWaterMarks::decode(&bytes), Err(DecodeHighWaterError::Damaged), "byte {at}");
     }
 }
 
@@ -49,5 +49,5 @@ fn a_later_release_is_named() {
     bytes.truncate(bytes.len() - 4);
     bytes[8] = 2;
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
-    assert_eq!(HighWaterMarks::decode(&bytes), Err(DecodeMarksError::Newer { found: 2 }));
+    assert_eq!(HighWaterMarks::decode(&bytes), Err(DecodeHighWaterError::Newer { found: 2 }));
 }

@@ -2,9 +2,9 @@ use std::sync::Arc;
 
 use blockraft_transport::{Incoming, Network, Peer, Transport};
 use blockraft_types::frames::raft;
-use blockraft_types::message::{AppendEntries, StreamEpoch};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{
-    BodyDigest, BootNonce, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message,
+    BodyDigest, BootNonce, ChainDigest, EntryKind, EntryMetadata, GroupId, Incarnation, LogIndex, Membership, Message,
     NodeId, Position, Term,
 };
 use bytes::Bytes;
@@ -48,9 +48,9 @@ fn the_longest_header_of_one_command_fits_its_budget() {
     let index = LogIndex(u64::MAX);
     let prev_chain = ChainDigest::from_bytes([255; 16]);
     let prev = Position { term, index };
-    let stream = StreamEpoch(u64::MAX);
+    let stream = ReplicationStreamEpoch(u64::MAX);
     let bytes = 4 << 20;
-    let heads = vec![EntryHead::chained(prev_chain, prev, EntryKind::Command, bytes, BodyDigest::of(&[]))];
+    let heads = vec![EntryMetadata::chained(prev_chain, prev, EntryKind::Command, bytes, BodyDigest::of(&[]))];
     let message = Message::AppendEntries(AppendEntries { term, stream, prev, prev_chain, heads, leader_commit: index });
     let bodies = vec![vec![0; bytes as usize].into()];
     let frame = raft::encode(&[raft::RaftMessage { group: GroupId(u32::MAX), message, bodies }]).unwrap();
@@ -67,12 +67,12 @@ fn configurations(count: u64) -> AppendEntries {
     let heads = (1..=count).map(|index| {
         let position = Position { term: Term(1), index: LogIndex(index) };
         let kind = EntryKind::Membership(Box::new(joint.clone()));
-        let head = EntryHead::chained(chain, position, kind, 0, BodyDigest::of(&[]));
+        let head = EntryMetadata::chained(chain, position, kind, 0, BodyDigest::of(&[]));
         chain = head.chain;
         head
     });
     let heads = heads.collect();
     let prev = Position::ZERO;
-    let stream = StreamEpoch(1);
+    let stream = ReplicationStreamEpoch(1);
     AppendEntries { term: Term(1), stream, prev, prev_chain, heads, leader_commit: LogIndex::ZERO }
 }

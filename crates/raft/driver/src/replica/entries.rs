@@ -1,9 +1,9 @@
 //! Joins the heads of the core with their bodies, for the log and for the state machine.
 
 use blockraft_core::ready::CommittedRange;
-use blockraft_core::{LogPoint, PersistBatch, ProposalTicket};
-use blockraft_log::{Anchor, Batch};
-use blockraft_types::{Entry, EntryHead, EntryKind, Position};
+use blockraft_core::{PersistBatch, PositionWithDigest, ProposalTicket};
+use blockraft_log::{Anchor, LogWriteBatch};
+use blockraft_types::{Entry, EntryKind, EntryMetadata, Position};
 use bytes::Bytes;
 
 use crate::effect::{ApplyRange, Effect};
@@ -36,12 +36,12 @@ impl<G: AppendGate> Replica<G> {
         for (ticket, position) in proposed {
             self.gate.observe(LogEvent::ProposalAccepted { ticket, position });
         }
-        let reset = reset.map(|LogPoint { position, chain }| Anchor { position, chain });
-        self.writes.push(reset, Batch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
+        let reset = reset.map(|PositionWithDigest { position, chain }| Anchor { position, chain });
+        self.writes.push(reset, LogWriteBatch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
     }
 
     /// Builds the entry for a head from the core. The body is always stored before the entry is passed to the core.
-    fn entry(&mut self, head: EntryHead, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
+    fn entry(&mut self, head: EntryMetadata, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
         let position = head.position;
         if let Some(entry) = self.cache.get(position.index).filter(|entry| entry.head == head) {
             return entry.clone();

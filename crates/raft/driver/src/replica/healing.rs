@@ -3,11 +3,11 @@
 //! A leader first hands over, because another voter can probably send the entries. In any role, the member then compacts
 //! its log past the damage: its next start succeeds, and a follower that still lacks the entries is offered a snapshot.
 
-use blockraft_core::{Input, LogPoint};
+use blockraft_core::{Input, PositionWithDigest};
 use blockraft_log::Anchor;
 use blockraft_types::LogIndex;
 
-use crate::effect::{Alarm, Effect};
+use crate::effect::{DriverAlarm, Effect};
 use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
@@ -27,7 +27,7 @@ impl<G: AppendGate> Replica<G> {
     pub(super) fn compaction_refused(&mut self, index: LogIndex, what: String) {
         self.compaction.give_up();
         if self.note_damage(index, &what) {
-            self.effects.push(Effect::Alarm(Alarm::UnreadableEntry { index, what }));
+            self.effects.push(Effect::Alarm(DriverAlarm::UnreadableEntry { index, what }));
         }
     }
 
@@ -63,7 +63,7 @@ impl<G: AppendGate> Replica<G> {
 
     /// The entry at `index` as an anchor, if that needs no read.
     fn anchor_at(&self, index: LogIndex) -> Option<Anchor> {
-        let known = self.raft.point_at(index).map(|LogPoint { position, chain }| Anchor { position, chain });
+        let known = self.raft.point_at(index).map(|PositionWithDigest { position, chain }| Anchor { position, chain });
         let cached = self.cache.get(index).map(|it| Anchor { position: it.head.position, chain: it.head.chain });
         known.or(cached).or_else(|| self.first_applied.filter(|anchor| anchor.position.index == index))
     }
@@ -72,7 +72,7 @@ impl<G: AppendGate> Replica<G> {
     pub(super) fn begin_log_after(&mut self, anchor: Anchor) {
         if anchor.position.index >= self.raft.anchor().position.index {
             self.ranges.set_anchor(anchor);
-            self.raft.step(Input::Compacted(LogPoint { position: anchor.position, chain: anchor.chain }));
+            self.raft.step(Input::Compacted(PositionWithDigest { position: anchor.position, chain: anchor.chain }));
         }
     }
 }

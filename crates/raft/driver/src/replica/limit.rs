@@ -2,23 +2,23 @@
 
 use blockraft_types::{Entry, NodeId, Role};
 
-use crate::condition::MemberCondition;
-use crate::effect::{Alarm, Effect};
+use crate::condition::MemberHealthReport;
+use crate::effect::{DriverAlarm, Effect};
 use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// The condition that this member reports to its leader.
-    pub(crate) fn condition(&self) -> MemberCondition {
-        MemberCondition {
+    pub(crate) fn condition(&self) -> MemberHealthReport {
+        MemberHealthReport {
             applied: self.backlog.applied(),
             is_log_full: self.is_log_nearly_full(),
             is_obstructed: self.gate.is_obstructed() || self.damage.first().is_some(),
-            ..MemberCondition::default()
+            ..MemberHealthReport::default()
         }
     }
 
-    pub(crate) fn take_report(&mut self, from: NodeId, condition: MemberCondition) {
+    pub(crate) fn take_report(&mut self, from: NodeId, condition: MemberHealthReport) {
         if self.raft.membership().incarnation(from).is_some() {
             self.reports.take(self.tick, from, condition, self.backlog.applied());
             if condition.has_chosen_leader {
@@ -45,7 +45,7 @@ impl<G: AppendGate> Replica<G> {
         if overdue.is_some_and(|ticks| ticks.is_multiple_of(REMINDER_TOLERANCES * self.reports.tolerance)) {
             let bytes = self.compaction.bytes();
             let applied = self.backlog.applied();
-            self.effects.push(Effect::Alarm(Alarm::LogFull { bytes, applied }));
+            self.effects.push(Effect::Alarm(DriverAlarm::LogFull { bytes, applied }));
         }
         self.release_if_there_is_space();
     }

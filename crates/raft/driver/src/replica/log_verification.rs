@@ -1,17 +1,17 @@
 //! Checks the local log when a leader's digest contradicts the log.
 
-use blockraft_core::Alarm;
+use blockraft_core::ConsensusAlarm;
 
 use crate::contradiction::{LogCheckResult, LogContradiction};
-use crate::effect::{Effect, RangeRead, RangeResult};
+use crate::effect::{Effect, LogReadId, RangeResult};
 use crate::gate::AppendGate;
-use crate::log_verification::VerificationStep;
+use crate::log_verification::LogVerificationStep;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// Begins a check if `alarm` reports a contradiction. Entries that aren't durable yet are sent again by the leader.
-    pub(super) fn begin_verification(&mut self, alarm: Alarm) {
-        let Alarm::ChainMismatch { from, position, ours, theirs } = alarm else { return };
+    pub(super) fn begin_verification(&mut self, alarm: ConsensusAlarm) {
+        let ConsensusAlarm::ChainMismatch { from, position, ours, theirs } = alarm else { return };
         if self.durable < position.index {
             return;
         }
@@ -21,17 +21,17 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// Continues a check that requested these entries.
-    pub(super) fn continue_verification(&mut self, request: RangeRead, result: &RangeResult) {
+    pub(super) fn continue_verification(&mut self, request: LogReadId, result: &RangeResult) {
         let should_continue = self.verification.read(request, result);
         self.inquire(should_continue);
     }
 
-    fn inquire(&mut self, progress: Option<VerificationStep>) {
+    fn inquire(&mut self, progress: Option<LogVerificationStep>) {
         match progress {
-            Some(VerificationStep::Read { request, first, last }) => {
+            Some(LogVerificationStep::Read { request, first, last }) => {
                 self.effects.push(Effect::ReadEntries { request, first, last, bytes_max: READ_BYTES });
             }
-            Some(VerificationStep::Over(contradiction)) => self.effects.push(Effect::Contradicted(contradiction)),
+            Some(LogVerificationStep::Over(contradiction)) => self.effects.push(Effect::Contradicted(contradiction)),
             None => {}
         }
     }

@@ -1,36 +1,36 @@
 //! Checks proposals against the log's limit and the gate, and passes them to the core.
 
-use blockraft_core::{BodyHead, ProposalTicket};
+use blockraft_core::{BodySizeAndDigest, ProposalTicket};
 use blockraft_types::{Role, Term};
 use bytes::Bytes;
 
 use crate::effect::Effect;
-use crate::gate::{Admission, AppendGate, LogEvent};
-use crate::proposal::NotProposed;
+use crate::gate::{AppendGate, LogEvent, ProposalAdmissionDecision};
+use crate::proposal::ProposalRejection;
 use crate::replica::{Proposal, ProposalBody, Replica};
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {
         if self.role.role != Role::Leader {
-            return self.refuse(ticket, NotProposed::NotLeader);
+            return self.refuse(ticket, ProposalRejection::NotLeader);
         }
         if !self.has_space_for_proposals() {
-            return self.refuse(ticket, NotProposed::Full);
+            return self.refuse(ticket, ProposalRejection::Full);
         }
         // The digest is computed before the gate's check, so a follower that computes the same digest has the bytes
         // that were checked.
-        let Some(head) = BodyHead::of(&body) else {
+        let Some(head) = BodySizeAndDigest::of(&body) else {
             let bytes = body.len() as u64;
             let bytes_max = u64::from(u32::MAX);
-            return self.refuse(ticket, NotProposed::TooLarge { bytes, bytes_max });
+            return self.refuse(ticket, ProposalRejection::TooLarge { bytes, bytes_max });
         };
         let proposal = Proposal { term, head, body };
         match self.gate.admit_proposal(ticket, &proposal.body) {
-            Admission::Enter => self.enter_proposal(ticket, proposal),
-            Admission::Wait => {
+            ProposalAdmissionDecision::Enter => self.enter_proposal(ticket, proposal),
+            ProposalAdmissionDecision::Wait => {
                 self.waiting.insert(ticket, proposal);
             }
-            Admission::Refuse(refusal) => self.refuse(ticket, NotProposed::Gate(refusal)),
+            ProposalAdmissionDecision::Refuse(refusal) => self.refuse(ticket, ProposalRejection::Gate(refusal)),
         }
     }
 
@@ -39,13 +39,13 @@ impl<G: AppendGate> Replica<G> {
         let present = self.raft.term();
         if term.is_some_and(|term| term != present) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
-            return self.refuse(ticket, NotProposed::OtherTerm { term: present });
+            return self.refuse(ticket, ProposalRejection::OtherTerm { term: present });
         }
         self.entering.insert(ticket, ProposalBody { ticket, digest: head.digest, bytes: body });
         self.raft.propose(ticket, &[head]);
     }
 
-    pub(super) fn refuse(&mut self, ticket: ProposalTicket, reason: NotProposed) {
+    pub(super) fn refuse(&mut self, ticket: ProposalTicket, reason: ProposalRejection) {
         self.effects.push(Effect::Refused { ticket, reason, leader: self.role.leader });
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use blockraft_core::{Input, Status};
 use blockraft_types::{Incarnation, NodeId, Role};
 
-use crate::condition::LagLimit;
-use crate::effect::{Alarm, Effect};
+use crate::condition::LeaderLagLimit;
+use crate::effect::{DriverAlarm, Effect};
 use crate::gate::AppendGate;
 use crate::replica::Replica;
 
@@ -33,7 +33,7 @@ impl<G: AppendGate> Replica<G> {
         let Some(to) = self.handover.begin(self.tick, &status, silence_max) else { return };
         let to = self.prefer_to(to, &status);
         self.raft.step(Input::TransferLeadership { to });
-        self.effects.push(Effect::Alarm(Alarm::ObstructedLeader { to }));
+        self.effects.push(Effect::Alarm(DriverAlarm::ObstructedLeader { to }));
     }
 
     /// Whether a follower waits for an entry that this leader can't read.
@@ -44,9 +44,9 @@ impl<G: AppendGate> Replica<G> {
     /// The members whose state machines have been ahead of this one's for longer than the gate allows.
     fn faster_members(&mut self) -> Vec<NodeId> {
         let ticks = match self.gate.lag_limit() {
-            LagLimit::Standard => self.reports.tolerance,
-            LagLimit::Ticks(ticks) => ticks,
-            LagLimit::Unlimited => {
+            LeaderLagLimit::Standard => self.reports.tolerance,
+            LeaderLagLimit::Ticks(ticks) => ticks,
+            LeaderLagLimit::Unlimited => {
                 self.reports.forget_leads();
                 return Vec::new();
             }
@@ -66,7 +66,7 @@ impl<G: AppendGate> Replica<G> {
         let timeout = u64::from(self.raft.storage_ticks_max());
         // Batches that wait for an installation say nothing about the disk.
         if self.persists.stalls_now(self.tick, timeout) && !self.writes.awaits_installation() {
-            self.effects.push(Effect::Alarm(Alarm::PersistStalled));
+            self.effects.push(Effect::Alarm(DriverAlarm::PersistStalled));
         }
         if self.persists.is_stalled() && self.role.role == Role::Leader && !self.is_replaceable() {
             return;

@@ -1,6 +1,6 @@
 //! The bodies that stay in memory.
 
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Term};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, LogIndex, Position, Term};
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
@@ -10,7 +10,7 @@ fn entry(term: u64, index: u64) -> Entry {
     let body = Bytes::from(vec![0; 10]);
     let position = Position { term: Term(term), index: LogIndex(index) };
     let chain = birth(&membership(1)).chain;
-    let head = EntryHead::chained(chain, position, EntryKind::Command, 10, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(chain, position, EntryKind::Command, 10, BodyDigest::of(&body));
     Entry { head, body }
 }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-use crate::event::Event;
+use crate::event::ReplicaEvent;
 use crate::tests::cluster::{Cluster, Node, tight};
 
 /// The same seed repeats a schedule.
@@ -103,7 +103,7 @@ impl Campaign {
             self.cluster.node(id).announce(body.clone());
         }
         self.payloads.push(body.clone());
-        self.cluster.node(id).step(Event::Propose { ticket: ProposalTicket(self.tickets), term: None, body });
+        self.cluster.node(id).step(ReplicaEvent::Propose { ticket: ProposalTicket(self.tickets), term: None, body });
     }
 
     /// An offered snapshot arrives, or begins a transfer and will be outdated on arrival.
@@ -147,7 +147,7 @@ impl Campaign {
         let last = Bytes::from_static(b"the last one");
         self.cluster.announce(&last);
         self.tickets += 1;
-        self.cluster.node(leader).step(Event::Propose {
+        self.cluster.node(leader).step(ReplicaEvent::Propose {
             ticket: ProposalTicket(self.tickets),
             term: None,
             body: last.clone(),

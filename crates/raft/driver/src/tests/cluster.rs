@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Mutex;
 
-use blockraft_core::{Config, LogPoint, Options, ProposalTicket, Snapshot, SnapshotOffer};
-use blockraft_log::{Anchor, Batch, LogReader, LogStore, MemoryDisk, MemoryLog};
+use blockraft_core::{Config, Options, PositionWithDigest, ProposalTicket, Snapshot, SnapshotOffer};
+use blockraft_log::{Anchor, LogReader, LogStore, LogWriteBatch, MemoryDisk, MemoryLog};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{
     ClusterId, Entry, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Role,
@@ -12,10 +12,10 @@ use blockraft_types::{
 use bytes::Bytes;
 
 use crate::config::{CompactionPolicy, ReplicaOptions};
-use crate::effect::{ApplyRange, Effect, RangeRead, RangeResult};
-use crate::event::Event;
-use crate::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
-use crate::proposal::NotProposed;
+use crate::effect::{ApplyRange, Effect, LogReadId, RangeResult};
+use crate::event::ReplicaEvent;
+use crate::gate::{AppendGate, AppendGateUpdates, GateRefusal, HeldAppendRecheck, LogEvent, ProposalAdmissionDecision};
+use crate::proposal::ProposalRejection;
 use crate::replica::Replica;
 use crate::restore::{PersistedState, reconcile, restore};
 
@@ -26,7 +26,8 @@ pub(crate) fn membership(voters: u64) -> Membership {
 }
 
 pub(super) fn birth(membership: &Membership) -> Anchor {
-    let LogPoint { position, chain } = LogPoint::genesis(ClusterId::from_bytes([9; 16]), GROUP, membership);
+    let PositionWithDigest { position, chain } =
+        PositionWithDigest::genesis(ClusterId::from_bytes([9; 16]), GROUP, membership);
     Anchor { position, chain }
 }
 
@@ -94,32 +95,34 @@ impl AppendGate for PayloadGate {
         admitted
     }
 
-    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> Admission {
+    fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> ProposalAdmissionDecision {
         if body.is_empty() {
-            return Admission::Refuse(GateRefusal::Never("it is empty"));
+            return ProposalAdmissionDecision::Refuse(GateRefusal::Never("it is empty"));
         }
         if !self.payloads.contains(body) {
             self.waiting.insert(ticket, body.clone());
-            return Admission::Wait;
+            return ProposalAdmissionDecision::Wait;
         }
         self.entering.insert(ticket);
-        Admission::Enter
+        ProposalAdmissionDecision::Enter
     }
 
-    fn handle(&mut self, event: GateEvent) -> GateChanges {
+    fn handle(&mut self, event: GateEvent) -> AppendGateUpdates {
         let payload = match event {
             GateEvent::Payload(payload) => payload,
-            GateEvent::Complete(snapshot) => return GateChanges { snapshot: Some(snapshot), ..GateChanges::default() },
+            GateEvent::Complete(snapshot) => {
+                return AppendGateUpdates { snapshot: Some(snapshot), ..AppendGateUpdates::default() };
+            }
         };
         let released: Vec<_> =
             self.waiting.extract_if(.., |_, body| *body == payload).map(|(ticket, _)| ticket).collect();
         self.entering.extend(&released);
         self.payloads.insert(payload);
-        GateChanges { held: HeldChange::Recheck, released, ..GateChanges::default() }
+        AppendGateUpdates { held: HeldAppendRecheck::Recheck, released, ..AppendGateUpdates::default() }
     }
 
-    fn tick(&mut self) -> GateChanges {
-        GateChanges::default()
+    fn tick(&mut self) -> AppendGateUpdates {
+        AppendGateUpdates::default()
     }
 
     fn observe(&mut self, event: LogEvent<'_>) {
@@ -191,7 +194,7 @@ pub(super) struct Node {
     log: MemoryLog,
     members: Membership,
     options: ReplicaOptions,
-    pub(super) batches: VecDeque<Batch>,
+    pub(super) batches: VecDeque<LogWriteBatch>,
     /// Complete snapshots, with the future state of the state machine.
     staged: BTreeMap<LogIndex, Vec<Entry>>,
     pub(super) reads: Vec<Reading>,
@@ -200,7 +203,7 @@ pub(super) struct Node {
     pub(super) applied: Vec<Entry>,
     flushed: usize,
     pub(super) accepted: BTreeMap<ProposalTicket, Position>,
-    pub(super) refused: Vec<(ProposalTicket, NotProposed)>,
+    pub(super) refused: Vec<(ProposalTicket, ProposalRejection)>,
     pub(super) sent: Vec<(NodeId, Message)>,
     pub(super) alarms: Vec<String>,
     pub(super) compactions: u64,
@@ -216,7 +219,7 @@ pub(super) enum ApplyJob {
 
 #[derive(Debug)]
 pub(super) struct Reading {
-    pub(super) request: RangeRead,
+    pub(super) request: LogReadId,
     first: LogIndex,
     last: LogIndex,
     bytes_max: u64,
@@ -297,7 +300,7 @@ impl Node {
         self.replica = Self::restored(self.id, &self.members, self.options, &self.log, applied, gate);
     }
 
-    pub(super) fn step(&mut self, event: Event<GateEvent>) {
+    pub(super) fn step(&mut self, event: ReplicaEvent<GateEvent>) {
         self.replica.step(event);
         for effect in self.replica.take_effects() {
             self.perform(effect);
@@ -305,7 +308,7 @@ impl Node {
     }
 
     pub(super) fn tick(&mut self, ticks: u32) {
-        (0..ticks).for_each(|_| self.step(Event::Tick));
+        (0..ticks).for_each(|_| self.step(ReplicaEvent::Tick));
     }
 
     fn perform(&mut self, effect: Effect) {
@@ -343,12 +346,12 @@ impl Node {
             Effect::Flush => {
                 self.flushed = self.applied.len();
                 let index = LogIndex(self.flushed as u64);
-                self.step(Event::Flushed { index });
+                self.step(ReplicaEvent::Flushed { index });
             }
             Effect::Compact { through } => {
                 self.compactions += 1;
                 let anchor = self.log.compact(GROUP, through).unwrap();
-                self.step(Event::Compacted { anchor });
+                self.step(ReplicaEvent::Compacted { anchor });
             }
             Effect::Alarm(alarm) => self.alarms.push(format!("{alarm:?}")),
             Effect::Contradicted(contradiction) => self.alarms.push(format!("{contradiction:?}")),
@@ -362,14 +365,14 @@ impl Node {
     }
 
     pub(super) fn receive(&mut self, from: NodeId, message: Message, bodies: Vec<Bytes>) {
-        self.step(Event::Received { from, message, bodies });
+        self.step(ReplicaEvent::Received { from, message, bodies });
     }
 
     /// Makes the oldest batch durable.
     pub(super) fn persist(&mut self) -> bool {
         let Some(batch) = self.batches.pop_front() else { return false };
         for receipt in self.log.persist(vec![batch]).unwrap() {
-            self.step(Event::Persisted(receipt));
+            self.step(ReplicaEvent::Persisted(receipt));
         }
         true
     }
@@ -389,7 +392,7 @@ impl Node {
         }
         self.read(nth);
         let Reading { request, result, .. } = self.reads.remove(nth);
-        self.step(Event::EntriesRead { request, result: result.expect("it was read just now") });
+        self.step(ReplicaEvent::EntriesRead { request, result: result.expect("it was read just now") });
         true
     }
 
@@ -400,7 +403,7 @@ impl Node {
             Some(ApplyJob::Install(anchor)) => {
                 self.applied = self.staged.remove(&anchor.position.index).expect("it was complete");
                 self.flushed = self.applied.len();
-                self.step(Event::Installed { anchor });
+                self.step(ReplicaEvent::Installed { anchor });
                 return true;
             }
         };
@@ -412,7 +415,7 @@ impl Node {
             self.applied.push(entry);
         }
         assert_eq!(self.applied.last().map(|entry| entry.head.position), Some(range.last));
-        self.step(Event::Applied { index: range.last.index });
+        self.step(ReplicaEvent::Applied { index: range.last.index });
         true
     }
 
@@ -420,13 +423,14 @@ impl Node {
     pub(super) fn complete(&mut self, state: Vec<Entry>) {
         let Some(Anchor { position, chain }) = state.last().map(anchor_of) else { return };
         let membership = self.members.clone();
-        let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index: LogIndex::ZERO };
+        let snapshot =
+            Snapshot { point: PositionWithDigest { position, chain }, membership, membership_index: LogIndex::ZERO };
         self.staged.insert(position.index, state);
-        self.step(Event::Gate(GateEvent::Complete(snapshot)));
+        self.step(ReplicaEvent::Gate(GateEvent::Complete(snapshot)));
     }
 
     pub(super) fn announce(&mut self, payload: Bytes) {
-        self.step(Event::Gate(GateEvent::Payload(payload)));
+        self.step(ReplicaEvent::Gate(GateEvent::Payload(payload)));
     }
 
     /// Carries out all requests to the disk and the state machine.

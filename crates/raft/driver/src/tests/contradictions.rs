@@ -2,12 +2,12 @@
 
 use core::time::Duration;
 
-use blockraft_log::{Anchor, Batch, FaultyLog, LogFaults, LogStore, MemoryDisk, MemoryLog};
+use blockraft_log::{Anchor, FaultyLog, LogFaults, LogStore, LogWriteBatch, MemoryDisk, MemoryLog};
 use blockraft_transport::Peer;
-use blockraft_types::message::{AppendEntries, StreamEpoch};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{
-    BodyDigest, BootNonce, ChainDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, Message, NodeId,
-    PersistNumber, PersistTicket, Position, Term,
+    BodyDigest, BootNonce, ChainDigest, Entry, EntryKind, EntryMetadata, HardState, LogIndex, Message, NodeId,
+    PersistBatchNumber, PersistTicket, Position, Term,
 };
 use bytes::Bytes;
 use tokio::time::timeout;
@@ -15,9 +15,9 @@ use tokio::time::timeout;
 use crate::config::DriverConfig;
 use crate::contradiction::{LogCheckResult, LogContradiction};
 use crate::driver::{Driver, DriverParts};
-use crate::effect::RangeRead;
+use crate::effect::LogReadId;
 use crate::log_thread::LogThread;
-use crate::log_verification::{LogVerification, VerificationStep};
+use crate::log_verification::{LogVerification, LogVerificationStep};
 use crate::stop::StopReason;
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 use crate::tests::shell::alone;
@@ -30,7 +30,8 @@ fn next(before: Anchor, body: &'static str) -> Entry {
     let body = Bytes::from_static(body.as_bytes());
     let position = Position { term: Term(1), ..before.position };
     let position = Position { index: position.index.next(), ..position };
-    let head = EntryHead::chained(before.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+    let head =
+        EntryMetadata::chained(before.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     Entry { head, body }
 }
 
@@ -44,8 +45,8 @@ fn log_of(bodies: &[&'static str]) -> MemoryLog {
         last = anchor_of(&entry);
         entry
     });
-    let batch = Batch {
-        ticket: PersistTicket::new(GROUP, PersistNumber(1)),
+    let batch = LogWriteBatch {
+        ticket: PersistTicket::new(GROUP, PersistBatchNumber(1)),
         hard_state: Some(HardState { term: Term(1), voted_for: None }),
         truncate_from: None,
         entries: entries.collect(),
@@ -67,7 +68,7 @@ fn member(log: MemoryLog, faults: LogFaults) -> Handle {
 async fn contradict(member: &Handle, prev: Anchor, entries: &[Entry]) -> LogContradiction {
     let append = AppendEntries {
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: prev.position,
         prev_chain: prev.chain,
         heads: entries.iter().map(|entry| entry.head.clone()).collect(),
@@ -116,13 +117,13 @@ async fn two_logs_that_both_hold_together_stop_the_member_which_names_the_entry_
 }
 
 /// The result of a check that reads `entries`, if the local log is said to have the digest `ours` at entry 2.
-fn look(verification: &mut LogVerification, ours: ChainDigest, entries: Vec<Entry>) -> Option<VerificationStep> {
+fn look(verification: &mut LogVerification, ours: ChainDigest, entries: Vec<Entry>) -> Option<LogVerificationStep> {
     let position = Position { term: Term(1), index: LogIndex(2) };
     let theirs = ChainDigest::from_bytes([9; 16]);
     let contradiction = LogContradiction { from: LEADER, position, ours, theirs, finding: LogCheckResult::Intact };
-    let begun = verification.begin(RangeRead(1), contradiction, birth(&membership(3)));
+    let begun = verification.begin(LogReadId(1), contradiction, birth(&membership(3)));
     match begun {
-        Some(VerificationStep::Read { request, .. }) => verification.read(request, &Ok(entries)),
+        Some(LogVerificationStep::Read { request, .. }) => verification.read(request, &Ok(entries)),
         begun => begun,
     }
 }
@@ -141,7 +142,7 @@ fn an_intact_log_is_believed_only_when_the_leader_contradicts_it_again() {
     assert!(look(&mut verification, ours, entries.to_vec()).is_none(), "the leader's own log may refuse it meanwhile");
     let found = look(&mut verification, ours, Vec::new());
     assert!(
-        matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Intact, .. }))),
+        matches!(found, Some(LogVerificationStep::Over(LogContradiction { finding: LogCheckResult::Intact, .. }))),
         "{found:?}"
     );
 }
@@ -151,13 +152,14 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
     let [first, second] = entries();
     let ours = second.head.chain;
     let body = Entry { body: Bytes::from_static(b"too"), ..second.clone() };
-    let chain = EntryHead { chain: ChainDigest::from_bytes([3; 16]), ..second.head.clone() };
+    let chain = EntryMetadata { chain: ChainDigest::from_bytes([3; 16]), ..second.head.clone() };
     let chain = Entry { head: chain, body: second.body.clone() };
     for read in [vec![first.clone(), body], vec![first.clone(), chain], vec![second], vec![first, entries()[0].clone()]]
     {
         let wrong = LogIndex(read.len() as u64);
         let found = look(&mut LogVerification::default(), ours, read);
-        let Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Damaged { index }, .. })) = found
+        let Some(LogVerificationStep::Over(LogContradiction { finding: LogCheckResult::Damaged { index }, .. })) =
+            found
         else {
             panic!("{found:?}");
         };
@@ -169,7 +171,10 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
 fn a_digest_that_only_this_process_remembers_is_told_from_damage() {
     let found = look(&mut LogVerification::default(), ChainDigest::from_bytes([4; 16]), entries().to_vec());
     assert!(
-        matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Misremembered, .. }))),
+        matches!(
+            found,
+            Some(LogVerificationStep::Over(LogContradiction { finding: LogCheckResult::Misremembered, .. }))
+        ),
         "{found:?}"
     );
 }

@@ -16,13 +16,13 @@ use blockraft_types::{BootNonce, Entry, EntryKind, Incarnation, LogIndex, Member
 use parking_lot::Mutex;
 
 use crate::config::{CompactionPolicy, DriverConfig};
-use crate::driver::future::{ApplyMode, FutureOptions};
+use crate::driver::future::{ApplyMode, DriverFutureOptions};
 use crate::driver::{Driver, DriverParts};
 use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
 use crate::log_thread::LogThread;
 use crate::outbox::{Outbox, TransportOutbox};
-use crate::proposal::{NotProposed, ProposeError};
+use crate::proposal::{ProposalRejection, ProposeError};
 use crate::state_machine::{ApplyError, FlushError, StateMachine};
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
 use crate::tests::trio::new_disk;
@@ -33,7 +33,7 @@ pub(super) fn a_body_beyond_a_frame_is_refused_and_the_largest_one_is_committed(
     let largest = TransportOutbox::new(Arc::clone(&group.members[&1].transport)).body_bytes_max() as usize;
     assert!(largest >= 4 << 20);
     let refused = group.leader().unwrap().try_propose(vec![0; largest + 1].into()).err();
-    assert!(matches!(refused, Some(ProposeError::NotProposed { reason: NotProposed::TooLarge { .. }, .. })));
+    assert!(matches!(refused, Some(ProposeError::NotProposed { reason: ProposalRejection::TooLarge { .. }, .. })));
     group.write(largest);
 }
 
@@ -178,7 +178,7 @@ impl Group {
             state_machine: machine.clone(),
             gate: OpenGate,
         };
-        let options = FutureOptions::new(ApplyMode::InLoop).with_clock(|| NOW.get());
+        let options = DriverFutureOptions::new(ApplyMode::InLoop).with_clock(|| NOW.get());
         let started = Driver::start_as_future_with(self.config, parts, options, |_| pending::<()>());
         let (handle, turns) = started.unwrap();
         self.members.insert(id, Member { handle, transport, turns: Box::pin(turns) });

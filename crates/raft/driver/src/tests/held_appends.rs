@@ -1,11 +1,11 @@
 //! How a follower treats appends whose payloads come late.
 
 use blockraft_log::Anchor;
-use blockraft_types::message::{AppendEntries, AppendVerdict, Heartbeat, ReadRound, StreamEpoch};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Term};
+use blockraft_types::message::{AppendEntries, AppendVerdict, Heartbeat, ReadRound, ReplicationStreamEpoch};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, LogIndex, Message, NodeId, Position, Term};
 use bytes::Bytes;
 
-use crate::event::Event;
+use crate::event::ReplicaEvent;
 use crate::tests::cluster::{GateEvent, Node, anchor_of, birth, membership, tight};
 
 const LEADER: NodeId = NodeId(1);
@@ -22,7 +22,7 @@ fn commands_after(mut previous: Anchor, term: u64, bodies: &[&'static str]) -> V
         let position = Position { term: Term(term), index: previous.position.index.next() };
         let bytes = body.len() as u32;
         let digest = BodyDigest::of(&body);
-        let head = EntryHead::chained(previous.chain, position, EntryKind::Command, bytes, digest);
+        let head = EntryMetadata::chained(previous.chain, position, EntryKind::Command, bytes, digest);
         let entry = Entry { head, body };
         previous = anchor_of(&entry);
         entries.push(entry);
@@ -31,32 +31,32 @@ fn commands_after(mut previous: Anchor, term: u64, bodies: &[&'static str]) -> V
 }
 
 /// The append of `entries[range]`.
-fn append(entries: &[Entry], range: core::ops::Range<usize>, term: u64, stream: u64) -> Event<GateEvent> {
+fn append(entries: &[Entry], range: core::ops::Range<usize>, term: u64, stream: u64) -> ReplicaEvent<GateEvent> {
     let prev = range.start.checked_sub(1).map_or(birth(&membership(3)), |prev| anchor_of(&entries[prev]));
     let (heads, bodies) = entries[range].iter().map(|entry| (entry.head.clone(), entry.body.clone())).unzip();
     let message = Message::AppendEntries(AppendEntries {
         term: Term(term),
-        stream: StreamEpoch(stream),
+        stream: ReplicationStreamEpoch(stream),
         prev: prev.position,
         prev_chain: prev.chain,
         heads,
         leader_commit: LogIndex::ZERO,
     });
-    Event::Received { from: LEADER, message, bodies }
+    ReplicaEvent::Received { from: LEADER, message, bodies }
 }
 
-fn heartbeat(term: u64, round: u64) -> Event<GateEvent> {
+fn heartbeat(term: u64, round: u64) -> ReplicaEvent<GateEvent> {
     let message = Message::Heartbeat(Heartbeat {
         term: Term(term),
         round: ReadRound(round),
         commit: LogIndex::ZERO,
         held_by_all: LogIndex::ZERO,
     });
-    Event::Received { from: LEADER, message, bodies: Vec::new() }
+    ReplicaEvent::Received { from: LEADER, message, bodies: Vec::new() }
 }
 
-fn payload(body: &'static str) -> Event<GateEvent> {
-    Event::Gate(GateEvent::Payload(Bytes::from_static(body.as_bytes())))
+fn payload(body: &'static str) -> ReplicaEvent<GateEvent> {
+    ReplicaEvent::Gate(GateEvent::Payload(Bytes::from_static(body.as_bytes())))
 }
 
 /// The entry that the last heartbeat reply waits for.
@@ -221,8 +221,8 @@ fn a_body_that_its_head_does_not_describe_goes_nowhere() {
     let entries = commands(1, &["a"]);
     let mut node = Node::new(2, &membership(3), tight());
     node.step(payload("b"));
-    let Event::Received { from, message, .. } = append(&entries, 0..1, 1, 1) else { unreachable!("an append") };
-    node.step(Event::Received { from, message, bodies: vec![Bytes::from_static(b"b")] });
+    let ReplicaEvent::Received { from, message, .. } = append(&entries, 0..1, 1, 1) else { unreachable!("an append") };
+    node.step(ReplicaEvent::Received { from, message, bodies: vec![Bytes::from_static(b"b")] });
     assert_eq!(node.log_last(), Position::ZERO);
     assert!(node.alarms[0].starts_with("ForeignBody"), "{:?}", node.alarms);
 }

@@ -1,6 +1,6 @@
 //! Drivers whose loop also writes the log and applies entries.
 
-use blockraft_log::{FailingWrite, PersistedPart};
+use blockraft_log::{FailingWrite, PersistedWritePart};
 use bytes::Bytes;
 
 use crate::proposal::{ProposeError, Unknown};
@@ -34,7 +34,7 @@ async fn a_failed_write_and_a_failed_entry_end_the_member() {
     let handle = trio.handle(leader);
     within(handle.propose(body("shared"))).await.unwrap();
     let faults = &trio.members[&leader].faults;
-    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: PersistedPart::Nothing });
+    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: PersistedWritePart::Nothing });
     let outcome = within(handle.propose(body("doomed"))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::LogFailed { .. }));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_types::{LogIndex, Position, Term};
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::proposal::{CommittedProposal, ProposalRejection, ProposeError, Unknown};
 use crate::proposals::{PendingProposals, ProposalResponder};
 
 type ProposalReceiver = oneshot::Receiver<Result<CommittedProposal<u8>, ProposeError>>;
@@ -48,7 +48,7 @@ fn at(term: u64, index: u64) -> Position {
 }
 
 const OVERWRITTEN: Result<CommittedProposal<u8>, ProposeError> =
-    Err(ProposeError::NotProposed { reason: NotProposed::Overwritten, leader: None });
+    Err(ProposeError::NotProposed { reason: ProposalRejection::Overwritten, leader: None });
 
 #[test]
 fn the_entry_itself_applied_means_committed() {
@@ -93,7 +93,7 @@ fn what_a_snapshot_covers_is_unknown_though_entries_of_later_terms_are_applied_b
     assert!(matches!(covered.try_recv().unwrap(), Err(ProposeError::Unknown { reason: Unknown::LeadershipLost })));
     assert!(matches!(
         behind.try_recv().unwrap(),
-        Err(ProposeError::NotProposed { reason: NotProposed::Overwritten, .. })
+        Err(ProposeError::NotProposed { reason: ProposalRejection::Overwritten, .. })
     ));
 }
 

@@ -2,8 +2,8 @@
 
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::condition::{ConditionReports, MemberCondition};
-use crate::event::Event;
+use crate::condition::{MemberHealthReport, PeerHealthReports};
+use crate::event::ReplicaEvent;
 use crate::preference::LeaderPreference;
 use crate::tests::cluster::{Cluster, tight};
 
@@ -11,10 +11,10 @@ use crate::tests::cluster::{Cluster, tight};
 struct Fixture {
     cluster: Cluster,
     preference: LeaderPreference,
-    reports: ConditionReports,
+    reports: PeerHealthReports,
     now: u64,
     /// The condition of member 3.
-    condition: MemberCondition,
+    condition: MemberHealthReport,
     /// The ticks that member 3 needs to store an entry. One is committed at every tick.
     disk_ticks: u64,
 }
@@ -23,12 +23,12 @@ impl Fixture {
     fn new() -> Self {
         let mut cluster = Cluster::new(3, tight());
         let leader = cluster.elect();
-        cluster.node(leader).step(Event::TransferLeadership { to: NodeId(1) });
+        cluster.node(leader).step(ReplicaEvent::TransferLeadership { to: NodeId(1) });
         cluster.run(20);
-        let condition = MemberCondition { priority: 2, ..MemberCondition::default() };
+        let condition = MemberHealthReport { priority: 2, ..MemberHealthReport::default() };
         let mut preference = LeaderPreference::default();
         preference.observe_leader(0, NodeId(1), PROBATION);
-        Self { cluster, preference, reports: ConditionReports::new(PROBATION), now: 1_000, condition, disk_ticks: 1 }
+        Self { cluster, preference, reports: PeerHealthReports::new(PROBATION), now: 1_000, condition, disk_ticks: 1 }
     }
 
     /// The next transfer of a leader with priority `own`, and the whole seconds until then.
@@ -39,7 +39,7 @@ impl Fixture {
             self.now += 1;
             status.commit_index = LogIndex(self.now);
             for (node, condition, ticks) in [
-                (2, MemberCondition { priority: 1, ..MemberCondition::default() }, 0),
+                (2, MemberHealthReport { priority: 1, ..MemberHealthReport::default() }, 0),
                 (3, self.condition, self.disk_ticks),
             ] {
                 status.progress.get_mut(&NodeId(node)).unwrap().match_index = LogIndex(self.now - ticks);

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use blockraft_core::{AppendRange, ProposalTicket};
 use blockraft_log::Anchor;
-use blockraft_types::message::{Heartbeat, ReadRound, StreamEpoch};
+use blockraft_types::message::{Heartbeat, ReadRound, ReplicationStreamEpoch};
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Term,
+    BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, LogIndex, Message, NodeId, Position, Term,
 };
 use bytes::Bytes;
 
 use crate::body_cache::BodyCache;
-use crate::damage::Damage;
-use crate::event::Event;
-use crate::ranges::{PendingRanges, RangeStep};
+use crate::damage::LogDamageTracker;
+use crate::event::ReplicaEvent;
+use crate::ranges::{AppendRangeStep, PendingAppendRanges};
 use crate::tests::cluster::{Cluster, Node, tight};
 
 /// A leader that is reading the log for a follower without entries.
@@ -24,7 +24,7 @@ fn lagging() -> (Cluster, u64) {
     for ticket in 1..=6 {
         let body = Bytes::from(format!("body {ticket}"));
         cluster.announce(&body);
-        cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body });
+        cluster.node(leader).step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body });
         // The lagging follower gets no messages.
         for _ in 0..4 {
             cluster.nodes.values_mut().for_each(Node::settle);
@@ -109,7 +109,7 @@ fn bodies_of_another_term_never_leave_in_an_append() {
 
 #[test]
 fn an_entry_that_stays_damaged_is_read_ever_more_rarely_and_reported_once_a_minute() {
-    let mut damage = Damage::default();
+    let mut damage = LogDamageTracker::default();
     let index = LogIndex(7);
     let last = LogIndex(20);
     let mut reads = 0;
@@ -136,7 +136,7 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
             let body = Bytes::from(vec![index as u8; 10_000]);
             let position = Position { term: Term(1), index: LogIndex(index) };
             let digest = BodyDigest::of(&body);
-            let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
+            let head = EntryMetadata::chained(chain, position, EntryKind::Command, body.len() as u32, digest);
             chain = head.chain;
             Entry { head, body }
         })
@@ -144,7 +144,7 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
     let range = AppendRange {
         to: NodeId(2),
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: entries[0].head.position,
         prev_chain: None,
         last: LogIndex(3),
@@ -153,23 +153,23 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
         bytes_max: 12_000,
         leader_commit: LogIndex(3),
     };
-    let mut ranges = PendingRanges::new(birth);
+    let mut ranges = PendingAppendRanges::new(birth);
     let nothing = BodyCache::new(0, 0);
     let mut plan = ranges.plan(range, &nothing, LogIndex(3));
     for _ in 0..3 {
         plan = match plan {
-            RangeStep::Read { request, first, last, bytes_max, .. } => {
+            AppendRangeStep::Read { request, first, last, bytes_max, .. } => {
                 // As many entries as the budget allows, and at least one.
                 let fitting = (bytes_max / 10_100).max(1) as usize;
                 let wanted = &entries[first.0 as usize - 1..last.0 as usize];
                 let read = wanted.iter().take(fitting).cloned().collect();
                 ranges.read(request, Ok(read), &nothing, LogIndex(3)).expect("it waits for this")
             }
-            RangeStep::Send(_, filled) => {
+            AppendRangeStep::Send(_, filled) => {
                 assert_eq!(filled.message.heads, [entries[1].head.clone()]);
                 return;
             }
-            RangeStep::Refuse(.., unfilled) => panic!("{unfilled:?}"),
+            AppendRangeStep::Refuse(.., unfilled) => panic!("{unfilled:?}"),
         };
     }
     panic!("{plan:?}");

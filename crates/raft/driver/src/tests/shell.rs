@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_core::{Config, Options};
-use blockraft_log::{FailingWrite, LogStore, MemoryDisk, MemoryLog, PersistedPart};
+use blockraft_log::{FailingWrite, LogStore, MemoryDisk, MemoryLog, PersistedWritePart};
 use blockraft_types::{GroupId, LogIndex, Message, NodeId, Role, Term};
 use bytes::Bytes;
 use tokio::time::timeout;
@@ -14,7 +14,7 @@ use crate::driver::{Driver, DriverParts, StartError};
 use crate::gate::OpenGate;
 use crate::log_thread::LogThread;
 use crate::outbox::{Outbox, SendOutcome};
-use crate::proposal::{NotProposed, ProposeError, Unknown};
+use crate::proposal::{ProposalRejection, ProposeError, Unknown};
 use crate::read::{FollowerReadState, ReadError};
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
@@ -84,7 +84,7 @@ async fn a_follower_refuses_proposals_and_reads_and_names_the_leader() {
     let leader = trio.leader().await;
     let follower = trio.handle(trio.others(leader)[0]);
     within(follower.roles().wait_for(|status| status.leader == Some(leader))).await.unwrap();
-    let refused = ProposeError::NotProposed { reason: NotProposed::NotLeader, leader: Some(leader) };
+    let refused = ProposeError::NotProposed { reason: ProposalRejection::NotLeader, leader: Some(leader) };
     assert_eq!(within(follower.propose(body("no"))).await, Err(refused));
     assert_eq!(within(follower.read_index()).await, Err(ReadError::NotLeader { leader: Some(leader) }));
 }
@@ -140,7 +140,10 @@ async fn what_another_leader_overwrote_was_not_proposed() {
     assert!(
         matches!(
             outcome,
-            Err(ProposeError::NotProposed { reason: NotProposed::Overwritten | NotProposed::NotLeader, .. })
+            Err(ProposeError::NotProposed {
+                reason: ProposalRejection::Overwritten | ProposalRejection::NotLeader,
+                ..
+            })
         ),
         "{outcome:?}"
     );
@@ -178,7 +181,7 @@ async fn fail_the_leaders_log(trio: &Trio) -> NodeId {
     let handle = trio.handle(old);
     within(handle.propose(body("shared"))).await.unwrap();
     let faults = &trio.members[&old].faults;
-    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: PersistedPart::Nothing });
+    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: PersistedWritePart::Nothing });
     let outcome = within(handle.propose(body("doomed"))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::LogFailed { .. }));
@@ -200,7 +203,7 @@ async fn a_leader_whose_disk_stalls_loses_the_leadership_and_its_proposal_is_dec
     assert_ne!(trio.handle(old).status().core.role, Role::Leader);
     drop(stall);
     let decided = within(stuck).await.unwrap();
-    let overwritten = matches!(decided, Err(ProposeError::NotProposed { reason: NotProposed::Overwritten, .. }));
+    let overwritten = matches!(decided, Err(ProposeError::NotProposed { reason: ProposalRejection::Overwritten, .. }));
     assert!(decided.is_ok() || overwritten, "{decided:?}");
 }
 
@@ -215,7 +218,7 @@ async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_i
     let kept = handle.try_propose(body("kept")).unwrap();
     let dropped = handle.try_propose(body("dropped")).unwrap();
     let full = handle.try_propose(body("full")).err();
-    assert!(matches!(full, Some(ProposeError::NotProposed { reason: NotProposed::Full, .. })), "{full:?}");
+    assert!(matches!(full, Some(ProposeError::NotProposed { reason: ProposalRejection::Full, .. })), "{full:?}");
     drop(dropped);
     let mut waits = Box::pin(handle.propose(body("waits")));
     let polled = core::future::poll_fn(|context| core::task::Poll::Ready(waits.as_mut().poll(context).is_pending()));
@@ -226,7 +229,7 @@ async fn beyond_the_queue_callers_wait_or_are_refused_and_a_dropped_call_gives_i
     let large = Bytes::from(vec![0; (64 << 20) + 1]);
     let refused = within(handle.propose(large)).await;
     assert!(
-        matches!(refused, Err(ProposeError::NotProposed { reason: NotProposed::TooLarge { .. }, .. })),
+        matches!(refused, Err(ProposeError::NotProposed { reason: ProposalRejection::TooLarge { .. }, .. })),
         "{refused:?}"
     );
 }
@@ -266,7 +269,7 @@ async fn what_waited_for_capacity_in_one_term_never_enters_the_log_in_another() 
     let term = hand_over(&trio, other, leader).await;
     drop(applying);
     within(takes_the_capacity).await.unwrap();
-    let refused = ProposeError::NotProposed { reason: NotProposed::OtherTerm { term }, leader: Some(leader) };
+    let refused = ProposeError::NotProposed { reason: ProposalRejection::OtherTerm { term }, leader: Some(leader) };
     assert_eq!(within(late).await, Err(refused));
     within(handle.propose_in(term, body("in time"))).await.unwrap();
 }

@@ -2,13 +2,13 @@
 
 use blockraft_core::ProposalTicket;
 use blockraft_log::Anchor;
-use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch};
-use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Term};
+use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, ReplicationStreamEpoch};
+use blockraft_types::{BodyDigest, Entry, EntryKind, EntryMetadata, LogIndex, Message, NodeId, Position, Term};
 use bytes::Bytes;
 
-use crate::condition::MemberCondition;
-use crate::event::Event;
-use crate::proposal::NotProposed;
+use crate::condition::MemberHealthReport;
+use crate::event::ReplicaEvent;
+use crate::proposal::ProposalRejection;
 use crate::tests::cluster::{Cluster, NOTHING_CAN_BE_KEPT, Node, SPACE_IS_SHORT, anchor_of, birth, membership, tight};
 
 fn alone() -> Node {
@@ -25,9 +25,9 @@ fn a_proposal_waits_for_its_payload_and_enters_once_it_is_here() {
     let mut node = alone();
     let early = Bytes::from_static(b"early");
     let late = Bytes::from_static(b"late");
-    node.step(Event::Propose { ticket: ProposalTicket(1), term: None, body: late.clone() });
+    node.step(ReplicaEvent::Propose { ticket: ProposalTicket(1), term: None, body: late.clone() });
     node.announce(early.clone());
-    node.step(Event::Propose { ticket: ProposalTicket(2), term: None, body: early });
+    node.step(ReplicaEvent::Propose { ticket: ProposalTicket(2), term: None, body: early });
     assert_eq!(node.accepted.keys().collect::<Vec<_>>(), [&ProposalTicket(2)]);
     node.announce(late.clone());
     node.settle();
@@ -40,11 +40,11 @@ fn proposals_that_wait_are_refused_when_leadership_is_lost() {
     let mut cluster = Cluster::new(3, tight());
     let leader = cluster.elect();
     let node = cluster.node(leader);
-    node.step(Event::Propose { ticket: ProposalTicket(1), term: None, body: Bytes::from_static(b"nowhere") });
+    node.step(ReplicaEvent::Propose { ticket: ProposalTicket(1), term: None, body: Bytes::from_static(b"nowhere") });
     assert_eq!(node.replica.status().waiting_proposals, 1);
     node.tick(100);
     assert!(!node.leads(), "a leader that hears nobody steps down");
-    assert_eq!(node.refused, [(ProposalTicket(1), NotProposed::NotLeader)]);
+    assert_eq!(node.refused, [(ProposalTicket(1), ProposalRejection::NotLeader)]);
     assert_eq!(node.replica.gate().leases(), 0);
 }
 
@@ -57,17 +57,17 @@ fn a_proposal_that_never_left_the_core_ends_its_lease_when_another_leader_takes_
     bodies.iter().for_each(|body| cluster.announce(body));
     let node = cluster.node(leader);
     for (ticket, body) in (1..).zip(&bodies) {
-        node.step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body: body.clone() });
+        node.step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body: body.clone() });
     }
     assert_eq!((node.batches.len(), node.accepted.len()), (2, 3), "the third proposal waits in the core");
     // Another leader has the first two entries, and a different third entry.
     let second = anchor_of(node.batches[1].entries.last().unwrap());
     let term = Term(second.position.term.0 + 1);
     let position = Position { term, index: second.position.index.next() };
-    let head = EntryHead::chained(second.chain, position, EntryKind::Blank, 0, BodyDigest::of(&[]));
+    let head = EntryMetadata::chained(second.chain, position, EntryKind::Blank, 0, BodyDigest::of(&[]));
     let message = Message::AppendEntries(AppendEntries {
         term,
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: second.position,
         prev_chain: second.chain,
         heads: vec![head],
@@ -91,16 +91,16 @@ pub(super) fn a_proposal_that_is_replaced_within_one_turn_ends_its_lease() {
     let last = anchor_of(node.applied.last().expect("the first entry of its term"));
     let term = Term(last.position.term.0 + 1);
     let position = Position { term, index: last.position.index.next() };
-    let head = EntryHead::chained(last.chain, position, EntryKind::Blank, 0, BodyDigest::of(&[]));
+    let head = EntryMetadata::chained(last.chain, position, EntryKind::Blank, 0, BodyDigest::of(&[]));
     let message = Message::AppendEntries(AppendEntries {
         term,
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: last.position,
         prev_chain: last.chain,
         heads: vec![head],
         leader_commit: LogIndex::ZERO,
     });
-    node.replica.step(Event::Propose { ticket: ProposalTicket(1), term: None, body });
+    node.replica.step(ReplicaEvent::Propose { ticket: ProposalTicket(1), term: None, body });
     node.receive(NodeId(1 + leader % 3), message, vec![Bytes::new()]);
     node.settle();
     assert_eq!((node.log_last(), node.replica.gate().leases()), (position, 0));
@@ -133,7 +133,7 @@ pub(super) fn an_append_that_begins_below_the_compacted_end_brings_its_new_entri
     for ticket in 1..=40 {
         let body = Bytes::from(format!("body {ticket}"));
         cluster.announce(&body);
-        cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body });
+        cluster.node(leader).step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body });
         cluster.run(3);
     }
     cluster.run(30);
@@ -146,11 +146,11 @@ pub(super) fn an_append_that_begins_below_the_compacted_end_brings_its_new_entri
     let body = Bytes::from_static(b"new");
     follower.announce(body.clone());
     let position = Position { term: last.position.term, index: last.position.index.next() };
-    let head = EntryHead::chained(last.chain, position, EntryKind::Command, 3, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(last.chain, position, EntryKind::Command, 3, BodyDigest::of(&body));
     let entries: Vec<Entry> = sent.iter().cloned().chain([Entry { head, body }]).collect();
     let message = Message::AppendEntries(AppendEntries {
         term: position.term,
-        stream: StreamEpoch(1_000),
+        stream: ReplicationStreamEpoch(1_000),
         prev: prev.position,
         prev_chain: prev.chain,
         heads: entries.iter().map(|entry| entry.head.clone()).collect(),
@@ -168,14 +168,14 @@ pub(super) fn another_entry_below_an_unchanged_last_position_is_taken_or_refused
     let genesis = birth(&membership(3));
     let command = |chain, term, index, body: &Bytes| {
         let position = Position { term: Term(term), index: LogIndex(index) };
-        EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(body))
+        EntryMetadata::chained(chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(body))
     };
     let bodies = [1_u8, 2, 3, 4].map(|byte| Bytes::from(vec![byte; 10]));
     bodies.iter().for_each(|body| node.announce(body.clone()));
-    let append = |heads: Vec<EntryHead>| {
+    let append = |heads: Vec<EntryMetadata>| {
         Message::AppendEntries(AppendEntries {
             term: Term(5),
-            stream: StreamEpoch(1),
+            stream: ReplicationStreamEpoch(1),
             prev: genesis.position,
             prev_chain: genesis.chain,
             heads,
@@ -239,7 +239,11 @@ fn ticks_until_deposed(cluster: &mut Cluster, leader: u64, others_write: bool) -
     cluster.announce(&body);
     for tick in 0..1_000 {
         if tick % 16 == 0 {
-            cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(tick), term: None, body: body.clone() });
+            cluster.node(leader).step(ReplicaEvent::Propose {
+                ticket: ProposalTicket(tick),
+                term: None,
+                body: body.clone(),
+            });
         }
         cluster.nodes.values_mut().for_each(|node| node.tick(1));
         cluster.nodes.iter_mut().filter(|(id, _)| others_write && id.0 != leader).for_each(|(_, node)| node.settle());
@@ -260,7 +264,7 @@ fn a_snapshot_at_the_compacted_end_of_the_log_changes_nothing() {
     for number in 0..40_u64 {
         let body = Bytes::from(number.to_le_bytes().to_vec());
         node.announce(body.clone());
-        node.step(Event::Propose { ticket: ProposalTicket(number), term: None, body });
+        node.step(ReplicaEvent::Propose { ticket: ProposalTicket(number), term: None, body });
         node.settle();
     }
     node.tick(200);
@@ -271,7 +275,7 @@ fn a_snapshot_at_the_compacted_end_of_the_log_changes_nothing() {
     let bodies = [b"one", b"two", b"six"].map(|body| Bytes::from_static(body));
     for (ticket, body) in (90..).zip(&bodies) {
         node.announce(body.clone());
-        node.step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body: body.clone() });
+        node.step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body: body.clone() });
     }
     let state = node.applied.iter().take_while(|entry| entry.head.position.index <= end.index).cloned().collect();
     node.complete(state);
@@ -291,7 +295,7 @@ fn entries_that_a_snapshot_covers_keep_their_leases_until_it_is_installed() {
         let entry = |body: &&'static [u8]| {
             let position = Position { term: Term(term), index: last.position.index.next() };
             let digest = BodyDigest::of(body);
-            let head = EntryHead::chained(last.chain, position, EntryKind::Command, body.len() as u32, digest);
+            let head = EntryMetadata::chained(last.chain, position, EntryKind::Command, body.len() as u32, digest);
             last = Anchor { position, chain: head.chain };
             Entry { head, body: Bytes::from_static(body) }
         };
@@ -301,7 +305,7 @@ fn entries_that_a_snapshot_covers_keep_their_leases_until_it_is_installed() {
     old.iter().for_each(|entry| node.announce(entry.body.clone()));
     let append = AppendEntries {
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: Position::ZERO,
         prev_chain: birth(&members).chain,
         heads: old.iter().map(|entry| entry.head.clone()).collect(),
@@ -344,14 +348,14 @@ pub(super) fn a_leader_hands_over_to_a_faster_voter_after_three_seconds_each_tim
     for _ in 0..3 {
         let mut ticks = 0;
         while cluster.node(leader).leads() && ticks < 1_000 {
-            let condition = MemberCondition { applied: LogIndex(1_000), ..MemberCondition::default() };
+            let condition = MemberHealthReport { applied: LogIndex(1_000), ..MemberHealthReport::default() };
             cluster.node(leader).replica.take_report(NodeId(faster), condition);
             cluster.run(1);
             ticks += 1;
         }
         assert!((300..310).contains(&ticks), "{ticks} ticks");
         cluster.run(20);
-        cluster.node(faster).step(Event::TransferLeadership { to: NodeId(leader) });
+        cluster.node(faster).step(ReplicaEvent::TransferLeadership { to: NodeId(leader) });
         cluster.run(20);
     }
 }
@@ -362,7 +366,7 @@ fn a_disk_that_moves_slowly_is_no_stalled_disk() {
     for ticket in 1..=10 {
         let body = Bytes::from(vec![ticket; 3]);
         node.announce(body.clone());
-        node.step(Event::Propose { ticket: ProposalTicket(ticket.into()), term: None, body });
+        node.step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket.into()), term: None, body });
         node.tick(1);
     }
     for _ in 0..10 {
@@ -380,7 +384,7 @@ fn the_log_is_compacted_as_far_as_everyone_and_the_gate_allow() {
     for ticket in 1..=40 {
         let body = Bytes::from(format!("body {ticket}"));
         cluster.announce(&body);
-        cluster.node(leader).step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body });
+        cluster.node(leader).step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body });
         cluster.run(3);
     }
     cluster.run(30);
@@ -398,7 +402,7 @@ fn a_gate_that_needs_the_log_keeps_it() {
     for ticket in 1..=40 {
         let body = Bytes::from(format!("body {ticket}"));
         node.announce(body.clone());
-        node.step(Event::Propose { ticket: ProposalTicket(ticket), term: None, body });
+        node.step(ReplicaEvent::Propose { ticket: ProposalTicket(ticket), term: None, body });
         node.settle();
         node.tick(3);
     }

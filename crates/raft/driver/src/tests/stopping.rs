@@ -14,7 +14,7 @@ use tracing::{Event, Metadata, Subscriber};
 
 use crate::config::DriverConfig;
 use crate::driver::Driver;
-use crate::effect::RangeRead;
+use crate::effect::LogReadId;
 use crate::inbox::{Inbox, InboxItem};
 use crate::log_thread::{self, LogThread, ReadJob};
 use crate::stop::StopReason;
@@ -89,7 +89,7 @@ impl LogReader for PanickingReader {
 fn a_reader_of_the_log_that_panics_tells_whoever_asked() {
     let inbox = Arc::new(Inbox::<(), ()>::new(1, 1));
     let (jobs, waiting) = mpsc::channel();
-    let request = RangeRead(1);
+    let request = LogReadId(1);
     let first = LogIndex(1);
     let last = LogIndex(2);
     let client = Arc::<Inbox<(), ()>>::clone(&inbox);

@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
 use crate::config::DriverConfig;
-use crate::driver::future::{ApplyMode, FutureOptions};
+use crate::driver::future::{ApplyMode, DriverFutureOptions};
 use crate::driver::{Driver, DriverParts};
 use crate::gate::OpenGate;
 use crate::handle::DriverHandle;
@@ -199,11 +199,12 @@ impl Trio {
             }
             Threads::Apply => {
                 let (handle, future) =
-                    Driver::start_as_future_with(config, parts, FutureOptions::new(ApplyMode::Thread), timer).unwrap();
+                    Driver::start_as_future_with(config, parts, DriverFutureOptions::new(ApplyMode::Thread), timer)
+                        .unwrap();
                 (handle, Some(tokio::spawn(future)))
             }
             Threads::Virtual => {
-                let options = FutureOptions::new(ApplyMode::InLoop).with_clock(|| Instant::now().into_std());
+                let options = DriverFutureOptions::new(ApplyMode::InLoop).with_clock(|| Instant::now().into_std());
                 let (handle, future) = Driver::start_as_future_with(config, parts, options, timer).unwrap();
                 (handle, Some(tokio::spawn(future)))
             }

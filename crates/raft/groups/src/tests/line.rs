@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::{
-    AdmitAll, Binding, Faults, Faulty, Network, Peer, PeerAddress, SendError, Transport, TransportOpener,
+    AdmitAll, Binding, FaultyTransport, Network, Peer, PeerAddress, SendError, Transport, TransportFaultRates,
+    TransportOpener,
 };
 use blockraft_types::{BootNonce, Incarnation, NodeId};
 use bytes::Bytes;
@@ -16,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use crate::host::{HOST_INCARNATION, Host, HostId};
-use crate::registry::Registry;
+use crate::registry::GroupRegistry;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Speed {
@@ -26,7 +27,7 @@ pub(crate) struct Speed {
 
 /// The outgoing frames of one host.
 pub(crate) struct Line {
-    pub(crate) faulty: Arc<Faulty>,
+    pub(crate) faulty: Arc<FaultyTransport>,
     pub(crate) speed: Mutex<Speed>,
     queues: Mutex<BTreeMap<NodeId, Queue>>,
     /// A hash of the lengths of all frames.
@@ -68,7 +69,7 @@ impl Line {
 
 struct OverLine(Arc<Line>);
 
-impl Hooks for OverLine {
+impl TransportHooks for OverLine {
     fn inner(&self) -> &dyn Transport {
         &*self.0.faulty
     }
@@ -91,10 +92,10 @@ pub(crate) async fn start_host(
     boot: u64,
 ) -> (Host, Arc<Line>) {
     let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot: BootNonce(boot) };
-    let faulty = Arc::new(Faulty::new(Arc::new(network.endpoint(own)), Faults::default(), boot));
+    let faulty = Arc::new(FaultyTransport::new(Arc::new(network.endpoint(own)), TransportFaultRates::default(), boot));
     let line = Arc::new(Line { faulty, speed: Mutex::new(speed), queues: Mutex::default(), trace: Mutex::default() });
-    let transport = Arc::new(Hooked(OverLine(Arc::clone(&line))));
-    let registry = Registry::open(&root.join(id.0.to_string())).unwrap();
+    let transport = Arc::new(HookedTransport(OverLine(Arc::clone(&line))));
+    let registry = GroupRegistry::open(&root.join(id.0.to_string())).unwrap();
     let opener = |_: Binding| async { Ok(transport) };
     let host = Host::start_on(id, address(id), registry, opener, own.boot).await.unwrap();
     for other in (1..=5).map(HostId) {

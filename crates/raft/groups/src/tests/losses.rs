@@ -3,10 +3,10 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::{
-    Binding, ConnectFailure, Faults, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, PeerAddress, Probe,
-    Transport, TransportOpener,
+    Binding, ConnectFailure, IdentityPolicy, IdentityRefusal, Incoming, Network, Peer, PeerAddress, PeerProbeOutcome,
+    Transport, TransportFaultRates, TransportOpener,
 };
 use blockraft_types::{BootNonce, NodeId};
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
 use crate::host::{HOST_INCARNATION, Host, HostId};
-use crate::registry::Registry;
+use crate::registry::GroupRegistry;
 use crate::tests::line::{LAN, address, open, peer, start_host};
 
 async fn two_hosts(network: &Network, directory: &TempDir) -> [Host; 2] {
@@ -47,11 +47,11 @@ async fn a_frame_arrives_whole_or_not_at_all_and_never_in_another_group() {
         assert_eq!(events(&*receiver).await, [Incoming::Connected(peer(1))]);
         groups.push((sender, receiver));
     }
-    line.faulty.set_faults(Faults {
+    line.faulty.set_faults(TransportFaultRates {
         frames_dropped_per_mille: 150,
         frames_duplicated_per_mille: 100,
         frames_delayed_per_mille: 150,
-        ..Faults::default()
+        ..TransportFaultRates::default()
     });
     let frame = |number: u8| Bytes::from(vec![number; 40_000]);
     for number in 0..200 {
@@ -118,10 +118,10 @@ async fn a_failed_dial_says_what_is_wrong() {
     dialler.set_peer(NodeId(3), Some(address(HostId(2))));
     assert_eq!(events(&*dialler).await, [Incoming::Connected(peer(3))]);
     assert_eq!(dialler.connect_error(NodeId(3)), None);
-    let reached = Probe::Reached { node: NodeId(3), incarnation: peer(3).incarnation };
+    let reached = PeerProbeOutcome::Reached { node: NodeId(3), incarnation: peer(3).incarnation };
     assert_eq!(dialler.probe(&address(HostId(2))).await, reached);
     for elsewhere in [HostId(3), HostId(9)] {
-        assert!(matches!(dialler.probe(&address(elsewhere)).await, Probe::Failed(_)));
+        assert!(matches!(dialler.probe(&address(elsewhere)).await, PeerProbeOutcome::Failed(_)));
     }
 }
 
@@ -131,7 +131,7 @@ async fn a_copy_of_a_host_at_another_address_neither_takes_part_nor_reports_a_re
         let network = Network::new();
         let directory = TempDir::new().unwrap();
         let (real, _) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
-        let registry = Registry::open(&directory.path().join("copy")).unwrap();
+        let registry = GroupRegistry::open(&directory.path().join("copy")).unwrap();
         let copy = Host::start_on(HostId(2), address(HostId(9)), registry, network, BootNonce(9)).await.unwrap();
         copy.add_host(HostId(1), address(HostId(1))).unwrap();
         let (reports, refusals) = mpsc::unbounded_channel();
@@ -181,7 +181,7 @@ async fn a_removed_member_is_told_so_although_the_host_would_refuse_it_anyway() 
         let network = Network::new();
         let directory = TempDir::new().unwrap();
         let (old, _) = start_host(&network, directory.path(), HostId(1), LAN, 1 << 32).await;
-        let registry = Registry::open(&directory.path().join("survivor")).unwrap();
+        let registry = GroupRegistry::open(&directory.path().join("survivor")).unwrap();
         let survivor = Host::start_on(HostId(2), address(HostId(own)), registry, network, BootNonce(9)).await.unwrap();
         if let Some(added) = added {
             survivor.add_host(HostId(1), address(HostId(added))).unwrap();
@@ -212,9 +212,10 @@ async fn a_removal_counts_only_if_its_reporter_responds_at_its_address() {
     let directory = TempDir::new().unwrap();
     let (respond, responses) = mpsc::unbounded_channel();
     let inner = network.clone();
-    let opener =
-        |binding: Binding| async { Ok(Arc::new(Hooked(Probed(inner.open(binding).await?, Mutex::new(responses))))) };
-    let registry = Registry::open(&directory.path().join("real")).unwrap();
+    let opener = |binding: Binding| async {
+        Ok(Arc::new(HookedTransport(Probed(inner.open(binding).await?, Mutex::new(responses)))))
+    };
+    let registry = GroupRegistry::open(&directory.path().join("real")).unwrap();
     let real = Host::start_on(HostId(1), address(HostId(1)), registry, opener, BootNonce(1)).await.unwrap();
     real.add_host(HostId(2), address(HostId(2))).unwrap();
     let (reports, mut refusals) = mpsc::unbounded_channel();
@@ -222,13 +223,13 @@ async fn a_removal_counts_only_if_its_reporter_responds_at_its_address() {
         let binding = Binding::new(peer(id), address(HostId(id)), Arc::new(Policy(refusal, reports.clone())));
         host.group("a", NodeId(id)).await.unwrap().open(binding).await.unwrap()
     };
-    let reached = |id| Probe::Reached { node: NodeId(id), incarnation: HOST_INCARNATION };
+    let reached = |id| PeerProbeOutcome::Reached { node: NodeId(id), incarnation: HOST_INCARNATION };
     let member = start_member(&real, 1, None).await;
     member.set_peer(NodeId(2), Some(address(HostId(2))));
 
     let (copy, _) = start_host(&network, &directory.path().join("copy"), HostId(2), LAN, 2 << 32).await;
     let _recovered = start_member(&copy, 2, Some(IdentityRefusal::Removed)).await;
-    respond.send(Probe::Failed(ConnectFailure::Other("no response".to_owned()))).unwrap();
+    respond.send(PeerProbeOutcome::Failed(ConnectFailure::Other("no response".to_owned()))).unwrap();
     respond.send(reached(3)).unwrap();
     assert_eq!(events(&*member).await, []);
     assert!(refusals.is_empty());
@@ -248,14 +249,14 @@ async fn a_removal_counts_only_if_its_reporter_responds_at_its_address() {
 }
 
 /// A transport whose probes wait for the test's responses.
-struct Probed(Arc<dyn Transport>, Mutex<mpsc::UnboundedReceiver<Probe>>);
+struct Probed(Arc<dyn Transport>, Mutex<mpsc::UnboundedReceiver<PeerProbeOutcome>>);
 
-impl Hooks for Probed {
+impl TransportHooks for Probed {
     fn inner(&self) -> &dyn Transport {
         &*self.0
     }
 
-    async fn probe(&self, _address: &PeerAddress) -> Probe {
+    async fn probe(&self, _address: &PeerAddress) -> PeerProbeOutcome {
         self.1.try_lock().expect("one probe runs at a time").recv().await.unwrap()
     }
 }

@@ -17,7 +17,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_raft::internal::Tasks;
+use blockraft_raft::internal::ScopedTasks;
 use blockraft_test_inputs::{replay_hint, rounds, seeds};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -77,7 +77,7 @@ fn each_check_fails_when_it_should() {
 /// Returns the counts of what has happened, or the first violation.
 fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u64>, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    runtime.block_on(Tasks::run(|tasks| async move {
+    runtime.block_on(ScopedTasks::run(|tasks| async move {
         let (failures, mut failed) = mpsc::unbounded_channel();
         let simulation = Arc::new(RunState::new(seed, sabotage, tasks, failures));
         simulation.start_hosts_and_faults();

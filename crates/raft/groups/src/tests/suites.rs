@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_transport::suite::{Fixture, Started};
+use blockraft_transport::suite::{Fixture, StartedTransport};
 use blockraft_transport::{
     AdmitAll, Binding, IdentityPolicy, IdentityRefusal, Network, Peer, PeerAddress, PeerStatus, Transport,
     TransportOpener,
@@ -91,7 +91,7 @@ fn quic() -> Hosts<impl Fn(Peer) -> Ready<(Arc<QuicTransport>, PeerAddress)> + S
 struct Hosts<F> {
     start_transport: F,
     /// Each with its own transport.
-    hosts: Mutex<Vec<(Host, Started)>>,
+    hosts: Mutex<Vec<(Host, StartedTransport)>>,
     /// The index of the host with the fixed address.
     fixed: Mutex<Option<usize>>,
     directory: TempDir,
@@ -123,15 +123,15 @@ where
             }
             other.add_host(id, &address).unwrap();
         }
-        hosts.push((host, Started { transport, address }));
+        hosts.push((host, StartedTransport { transport, address }));
         hosts.len() - 1
     }
 
-    async fn start_on(&self, index: usize, member: Peer, policy: Arc<dyn IdentityPolicy>) -> Started {
-        let (host, Started { address, .. }) = self.hosts.lock().await[index].clone();
+    async fn start_on(&self, index: usize, member: Peer, policy: Arc<dyn IdentityPolicy>) -> StartedTransport {
+        let (host, StartedTransport { address, .. }) = self.hosts.lock().await[index].clone();
         let group = host.group("suite", member.node).await.unwrap();
         let transport = group.open(Binding::new(member, address.clone(), policy)).await.unwrap();
-        Started { transport, address }
+        StartedTransport { transport, address }
     }
 }
 
@@ -146,11 +146,11 @@ where
     S: Future<Output = (Arc<T>, PeerAddress)> + Send,
     T: Transport,
 {
-    async fn start(&self, peer: Peer) -> Started {
+    async fn start(&self, peer: Peer) -> StartedTransport {
         self.start_on(self.add_host(peer).await, peer, Arc::new(AdmitAll)).await
     }
 
-    async fn start_at_fixed_address(&self, peer: Peer) -> Option<Started> {
+    async fn start_at_fixed_address(&self, peer: Peer) -> Option<StartedTransport> {
         let mut fixed = self.fixed.lock().await;
         if fixed.is_none() {
             *fixed = Some(self.add_host(peer).await);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use blockraft_test_inputs::check_parser;
 use blockraft_types::frames::raft::{self, RaftMessage};
-use blockraft_types::message::{AppendEntries, StreamEpoch};
+use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{
-    BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, NodeId, Position, Term,
+    BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, LogIndex, Message, NodeId, Position, Term,
 };
 use bytes::Bytes;
 
@@ -99,13 +99,14 @@ fn append(bodies: &[Bytes]) -> RaftMessage {
     let mut chain = prev_chain;
     let heads = bodies.iter().zip(11..).map(|(body, index)| {
         let position = Position { term, index: LogIndex(index) };
-        let head = EntryHead::chained(chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(body));
+        let head = EntryMetadata::chained(chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(body));
         chain = head.chain;
         head
     });
     let prev = Position { term, index: LogIndex(10) };
     let heads = heads.collect();
-    let append = AppendEntries { term, stream: StreamEpoch(2), prev, prev_chain, heads, leader_commit: LogIndex(8) };
+    let append =
+        AppendEntries { term, stream: ReplicationStreamEpoch(2), prev, prev_chain, heads, leader_commit: LogIndex(8) };
     RaftMessage { group: GROUP, message: Message::AppendEntries(append), bodies: bodies.to_vec() }
 }
 

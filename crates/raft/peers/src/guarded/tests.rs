@@ -4,21 +4,21 @@ use core::ops::RangeInclusive;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::network::endpoint::Endpoint;
 use blockraft_transport::{Bulk, Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
-use super::{GuardedTransport, RECONNECT_TIME, REPEAT_INTERVAL};
-use crate::clone_detector::CloneDetector;
+use super::{AdmittedPeersTransport, RECONNECT_TIME, REPEAT_INTERVAL};
+use crate::clone_detector::ClonedMemberDetector;
 use crate::known_members::KnownMembers;
 
 /// A custom transport that reports the given version.
 #[derive(Debug)]
 struct Custom(Endpoint, u16);
 
-impl Hooks for Custom {
+impl TransportHooks for Custom {
     fn inner(&self) -> &dyn Transport {
         &self.0
     }
@@ -36,7 +36,7 @@ fn peer(id: u8) -> Peer {
 fn pair(network: &Network, version: u16) -> [Arc<dyn Transport>; 2] {
     let [ours, theirs] = [1, 2].map(|id| network.endpoint(peer(id)));
     ours.set_peer(NodeId(2), Some(network.address()));
-    [Arc::new(Hooked(Custom(ours, version))), Arc::new(theirs)]
+    [Arc::new(HookedTransport(Custom(ours, version))), Arc::new(theirs)]
 }
 
 /// The events until the transport has been silent for `millis`.
@@ -60,7 +60,7 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
     ] {
         let [ours, theirs] = pair(&Network::new(), 1);
         let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(known_as).incarnation)]));
-        let ours = GuardedTransport::new(ours, Arc::new(policy), VERSIONS);
+        let ours = AdmittedPeersTransport::new(ours, Arc::new(policy), VERSIONS);
         for text in ["early", "bS\x01", "bS\x01\x09\0", "late"] {
             theirs.send(NodeId(1), text.into()).unwrap();
         }
@@ -74,7 +74,7 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_never_greets_is_not_shown_even_without_a_policy() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = GuardedTransport::versions_only(ours, VERSIONS);
+    let ours = AdmittedPeersTransport::versions_only(ours, VERSIONS);
     theirs.send(NodeId(1), "old".into()).unwrap();
     assert_eq!(events(&*ours, 10_000).await, []);
     assert!(ours.send(NodeId(2), "frame".into()).is_err());
@@ -90,7 +90,7 @@ async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says
             let ours: Arc<dyn Transport> = if has_policy {
                 Arc::new(guarded(ours, None))
             } else {
-                GuardedTransport::versions_only(ours, VERSIONS)
+                AdmittedPeersTransport::versions_only(ours, VERSIONS)
             };
             for text in [greeting, "vote"] {
                 theirs.send(NodeId(1), text.into()).unwrap();
@@ -115,7 +115,7 @@ async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says
 async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with_the_connection() {
     let network = Network::new();
     let [ours, theirs] = pair(&network, 1);
-    let ours = GuardedTransport::versions_only(ours, VERSIONS);
+    let ours = AdmittedPeersTransport::versions_only(ours, VERSIONS);
     network.cut(NodeId(1), NodeId(2));
     assert_eq!(events(&*ours, 1).await, []);
     network.heal(NodeId(1), NodeId(2));
@@ -135,8 +135,8 @@ async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with
 #[tokio::test(start_paused = true)]
 async fn a_transport_that_knows_the_version_carries_no_greeting() {
     let [ours, theirs] = pair(&Network::new(), 3);
-    assert!(Arc::ptr_eq(&GuardedTransport::versions_only(Arc::clone(&theirs), VERSIONS), &theirs));
-    let ours = GuardedTransport::versions_only(ours, VERSIONS);
+    assert!(Arc::ptr_eq(&AdmittedPeersTransport::versions_only(Arc::clone(&theirs), VERSIONS), &theirs));
+    let ours = AdmittedPeersTransport::versions_only(ours, VERSIONS);
     assert_eq!(events(&*ours, 60_000).await, [Incoming::Connected(peer(2))]);
     assert_eq!(events(&*theirs, 1).await, [Incoming::Connected(peer(1))]);
     assert_eq!(ours.wire_version(NodeId(2)), 3);
@@ -147,7 +147,8 @@ async fn a_removal_is_reported_only_to_a_peer_that_dials() {
     let network = Network::new();
     let mut alone = Membership::of_voters([(NodeId(1), peer(1).incarnation)]);
     alone.removed_through = Some(NodeId(2));
-    let ours = GuardedTransport::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), VERSIONS);
+    let ours =
+        AdmittedPeersTransport::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), VERSIONS);
     let theirs = network.endpoint(peer(2));
     ours.set_peer(NodeId(2), Some(network.address()));
     assert_eq!(events(&ours, 1_000).await, []);
@@ -189,16 +190,16 @@ async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reco
 }
 
 /// Guards the transport of node 1, which has `heard` a process of node 2 in consensus, or none.
-fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> GuardedTransport {
-    let starts = Arc::new(CloneDetector::default());
+fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> AdmittedPeersTransport {
+    let starts = Arc::new(ClonedMemberDetector::default());
     heard.into_iter().for_each(|peer| starts.heard(peer));
     let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
     policy.set_clone_detector(starts);
-    GuardedTransport::new(transport, Arc::new(policy), VERSIONS)
+    AdmittedPeersTransport::new(transport, Arc::new(policy), VERSIONS)
 }
 
 /// Connects a process of node 2, and returns the notices that it gets after its greeting.
-async fn notices_for(process: Peer, network: &Network, ours: &GuardedTransport) -> (Endpoint, Vec<Incoming>) {
+async fn notices_for(process: Peer, network: &Network, ours: &AdmittedPeersTransport) -> (Endpoint, Vec<Incoming>) {
     let endpoint = network.endpoint(process);
     endpoint.send(NodeId(1), GREETING.into()).unwrap();
     events(ours, 1).await;
@@ -275,7 +276,7 @@ async fn a_queued_reconnection_from_before_a_restart_does_not_make_the_new_proce
 #[tokio::test(start_paused = true)]
 async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = GuardedTransport::new(ours, Arc::new(KnownMembers::new(Membership::default())), VERSIONS);
+    let ours = AdmittedPeersTransport::new(ours, Arc::new(KnownMembers::new(Membership::default())), VERSIONS);
     for (notice, cause) in [("bS\x04\x07\0", Some("it reports this node as removed")), (GREETING, None)] {
         theirs.send(NodeId(1), notice.into()).unwrap();
         events(&ours, 1).await;

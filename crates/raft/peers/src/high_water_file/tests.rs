@@ -3,7 +3,7 @@ use std::io;
 
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_transport::Peer;
-use blockraft_types::message::{Ballot, CampaignId, RequestVoteReply, VoteVerdict};
+use blockraft_types::message::{CampaignId, ElectionPhase, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, Incarnation, Membership, Message, NodeId, Term};
 use tempfile::tempdir;
 use tokio::time::timeout;
@@ -15,7 +15,7 @@ fn witness(term: u64) -> HighWaterMarks {
     let peer = Peer { node: NodeId(2), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(1) };
     let term = Term(term);
     let campaign = CampaignId(1);
-    let refusal = RequestVoteReply { term, ballot: Ballot::Vote, campaign, verdict: VoteVerdict::Refused };
+    let refusal = RequestVoteReply { term, ballot: ElectionPhase::Vote, campaign, verdict: VoteVerdict::Refused };
     let mut witness = HighWaterMarks::default();
     let members = Membership::of_voters([(peer.node, peer.incarnation)]);
     witness.heard(NodeId(1), peer, &Message::RequestVoteReply(refusal), &members);

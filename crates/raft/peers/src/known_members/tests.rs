@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{ExitReason, KnownMembers};
-use crate::clone_detector::CloneDetector;
+use crate::clone_detector::ClonedMemberDetector;
 use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64, incarnation: u8) -> Peer {
@@ -128,7 +128,7 @@ async fn a_node_learns_which_peer_takes_it_for_another() {
 fn of_two_processes_of_one_member_the_earlier_is_refused_once_the_later_takes_part() {
     let members = Membership::of_voters([peer(1, 1), peer(2, 2)].map(|peer| (peer.node, peer.incarnation)));
     let known = KnownMembers::new(members);
-    let starts = Arc::new(CloneDetector::default());
+    let starts = Arc::new(ClonedMemberDetector::default());
     let [earlier, later] = [1, 2].map(|boot| Peer { boot: BootNonce(boot), ..peer(2, 2) });
     assert_eq!(known.admit(earlier), Ok(()), "nothing was heard yet");
     known.set_clone_detector(Arc::clone(&starts));

@@ -8,14 +8,14 @@ use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Outbox, TransportOutbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::frames::node::{self, HighWaterReply, NodeMessage};
-use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
+use blockraft_types::message::{CampaignId, CampaignReason, ElectionPhase, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::{GuardedOutbox, RollbackGuard};
-use crate::parts::PartTransfers;
+use super::{RollbackGuard, RollbackGuardedOutbox};
+use crate::parts::MultipartMessageTransfers;
 use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64) -> Peer {
@@ -31,7 +31,7 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     let own = peer(node);
     let check = Mutex::new(RollbackCheck::new(own.node, past(5, 50), others.map(NodeId).into()));
     let marks = Mutex::new(HighWaterMarks::default());
-    let parts = PartTransfers::new(Arc::clone(&transport), GroupId(0));
+    let parts = MultipartMessageTransfers::new(Arc::clone(&transport), GroupId(0));
     let fence = Arc::new(RemovalFence::new(own.node, Membership::default(), &transport));
     RollbackGuard {
         transport,
@@ -162,14 +162,14 @@ fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
     let live = peer(2);
     let copy = Peer { boot: BootNonce(99), ..peer(2) };
     for (message, supersedes) in [
-        (asks(Ballot::PreVote), false),
-        (responses(Ballot::PreVote, VoteVerdict::Granted), false),
-        (responses(Ballot::PreVote, VoteVerdict::Refused), false),
-        (asks(Ballot::Vote), true),
-        (responses(Ballot::Vote, VoteVerdict::Granted), true),
+        (asks(ElectionPhase::PreVote), false),
+        (responses(ElectionPhase::PreVote, VoteVerdict::Granted), false),
+        (responses(ElectionPhase::PreVote, VoteVerdict::Refused), false),
+        (asks(ElectionPhase::Vote), true),
+        (responses(ElectionPhase::Vote, VoteVerdict::Granted), true),
     ] {
         let guard = starting(Arc::new(Noisy), 1, [2, 3]);
-        guard.heard(live, &asks(Ballot::Vote), &members);
+        guard.heard(live, &asks(ElectionPhase::Vote), &members);
         guard.heard(copy, &message, &members);
         assert_eq!(guard.starts.is_superseded(live), supersedes, "{message:?}");
     }
@@ -177,7 +177,7 @@ fn a_pre_vote_supersedes_nobody_and_a_vote_does() {
 
 #[test]
 fn a_copy_that_falls_behind_after_its_question_is_superseded_and_a_restart_is_not() {
-    let ballot = Ballot::Vote;
+    let ballot = ElectionPhase::Vote;
     let campaign = CampaignId(1);
     let reason = CampaignReason::Timeout;
     let asks =
@@ -201,7 +201,7 @@ fn a_copy_that_falls_behind_after_its_question_is_superseded_and_a_restart_is_no
 
 #[test]
 fn a_guarded_outbox_has_the_size_limit_of_a_frame() {
-    let guarded = GuardedOutbox::new(Arc::new(starting(Arc::new(Noisy), 1, [2])));
+    let guarded = RollbackGuardedOutbox::new(Arc::new(starting(Arc::new(Noisy), 1, [2])));
     assert_eq!(guarded.body_bytes_max(), TransportOutbox::new(Arc::new(Noisy)).body_bytes_max());
 }
 

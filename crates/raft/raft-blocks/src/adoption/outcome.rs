@@ -10,7 +10,7 @@ use tracing::warn;
 /// The result of [`BlockNode::adopt`](crate::BlockNode::adopt).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Adopted {
+pub struct BlockAdoptionOutcome {
     /// The blocks that [`BlockNode`](crate::BlockNode) didn't hold before.
     pub added: usize,
     /// The replicated blocks of which no member has an intact copy, such as damaged files.
@@ -24,7 +24,7 @@ pub struct Adopted {
 #[non_exhaustive]
 pub struct PartialAdoption {
     /// The result for the other blocks.
-    pub adopted: Adopted,
+    pub adopted: BlockAdoptionOutcome,
     /// The number of skipped blocks and of errors in the listing. One such error may stand for many blocks.
     pub skipped: usize,
     /// The first 20 reasons. The warning `block_not_adopted` logs the others too.
@@ -92,7 +92,7 @@ impl SkippedBlocks {
     }
 
     /// Fails if anything was skipped, so that no caller mistakes a partial adoption for a complete one.
-    pub(crate) fn into_result(self, adopted: Adopted) -> io::Result<Adopted> {
+    pub(crate) fn into_result(self, adopted: BlockAdoptionOutcome) -> io::Result<BlockAdoptionOutcome> {
         let reasons = self.0.into_inner();
         if let Some(error) = reasons.fatal {
             return Err(error);

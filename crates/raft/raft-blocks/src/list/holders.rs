@@ -14,7 +14,7 @@ use crate::rows::records::{KeyValuePage, scan};
 
 /// The effect of a delete on the holds.
 #[derive(Default)]
-pub(crate) struct ReleaseOutcome {
+pub(crate) struct HoldReleaseOutcome {
     pub(crate) was_held: bool,
     /// The keys that nobody holds any longer. The caller must remove them from the list.
     pub(crate) unheld: Vec<Key>,
@@ -103,8 +103,8 @@ impl BlockList {
     }
 
     /// Releases what `holder` holds under `key`.
-    pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<ReleaseOutcome> {
-        let mut release = ReleaseOutcome::default();
+    pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<HoldReleaseOutcome> {
+        let mut release = HoldReleaseOutcome::default();
         for (listed, holds) in self.related(key)? {
             let left = self.rules.without(&listed, &holds, key, holder);
             release.was_held |= left != holds;

@@ -7,7 +7,7 @@ use blockraft_table::{KeyRange, PageLimit, Table};
 
 use crate::rows::gaps::behind;
 use crate::rows::map::RowRange;
-use crate::rows::{ROW_BYTES, Rows, WriteBuffer};
+use crate::rows::{BufferedRowTable, ROW_BYTES, WriteBuffer};
 
 /// A key and its value.
 pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
@@ -19,7 +19,7 @@ pub(crate) struct KeyValuePage {
     pub(crate) last: Option<Vec<u8>>,
 }
 
-impl Rows {
+impl BufferedRowTable {
     pub(crate) fn get(&self, map: RowRange, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let table = self.table()?;
         let row = map.row(key);

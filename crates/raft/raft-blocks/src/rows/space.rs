@@ -5,21 +5,21 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_table::{Table, TableSpace};
+use blockraft_table::{Table, TableDiskSpace};
 use parking_lot::Mutex;
 
 use crate::rows::journal::STEP_ROWS;
 
 /// The size of unsaved changes.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct UnsavedSize {
+pub(crate) struct UnsavedChangesSize {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
 }
 
-impl UnsavedSize {
+impl UnsavedChangesSize {
     /// The most space that a save in one batch takes.
-    fn cost(self, space: &TableSpace) -> u64 {
+    fn cost(self, space: &TableDiskSpace) -> u64 {
         self.rows.saturating_mul(PAGE_BYTES).min(space.page_bytes).saturating_add(self.cost_in_steps())
     }
 
@@ -31,13 +31,13 @@ impl UnsavedSize {
 
 /// The last measurement of a table's space, and the verdict from it.
 #[derive(Default)]
-pub(crate) struct SpaceGauge {
+pub(crate) struct TableSpaceGauge {
     /// `None` if the table doesn't know its space. It then never counts as full.
-    space: Mutex<Option<TableSpace>>,
+    space: Mutex<Option<TableDiskSpace>>,
     is_full: AtomicBool,
 }
 
-impl SpaceGauge {
+impl TableSpaceGauge {
     pub(crate) fn is_known(&self) -> bool {
         self.space.lock().is_some()
     }
@@ -66,7 +66,7 @@ impl SpaceGauge {
     }
 
     /// Renews the verdict. A full volume needs some more space to count as free again, so that the verdict doesn't flap.
-    pub(crate) fn update_verdict(&self, unsaved: UnsavedSize) {
+    pub(crate) fn update_verdict(&self, unsaved: UnsavedChangesSize) {
         let guard = self.space.lock();
         let Some(space) = guard.as_ref() else { return };
         let margin = if self.is_full() { headroom(space) / 16 } else { 0 };
@@ -76,13 +76,13 @@ impl SpaceGauge {
     }
 
     /// Layers shrink with the free space, so that those which wait for a slow table take only a small part of it.
-    pub(crate) fn is_buffer_full(&self, layer: UnsavedSize) -> bool {
+    pub(crate) fn is_buffer_full(&self, layer: UnsavedChangesSize) -> bool {
         self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
 
     /// Whether to save `batch` through a journal. A journal that can't be finished is never begun, since it would
     /// prevent a start.
-    pub(crate) fn needs_steps(&self, batch: UnsavedSize) -> bool {
+    pub(crate) fn needs_steps(&self, batch: UnsavedChangesSize) -> bool {
         self.space.lock().is_some_and(|space| {
             let is_large = batch.rows > STEP_ROWS as u64 && space.page_bytes > 0;
             let fits_at_once = batch.cost(&space).saturating_add(headroom(&space)) <= space.free_bytes;
@@ -92,11 +92,11 @@ impl SpaceGauge {
 }
 
 /// The space that the state may still grow into.
-fn surplus(space: &TableSpace) -> u64 {
+fn surplus(space: &TableDiskSpace) -> u64 {
     space.free_bytes.saturating_add(space.reusable_bytes).saturating_sub(headroom(space))
 }
 
-fn headroom(space: &TableSpace) -> u64 {
+fn headroom(space: &TableDiskSpace) -> u64 {
     (space.volume_bytes / 8).clamp(HEADROOM_MIN, HEADROOM_MAX).min(space.volume_bytes / 2)
 }
 

@@ -15,16 +15,16 @@ use std::io::{self, Write};
 
 use blockraft_raft::{Snapshot, SnapshotReader};
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::list::ListRules;
 use crate::recent_deletes::{DELETES_MAX, RecentDeletes};
 
-pub(crate) struct SnapshotSections<B: Backend> {
+pub(crate) struct SnapshotSections<B: BlockStoreBackend> {
     pub(crate) rules: ListRules,
     pub(crate) pending_writes: Vec<B::Command>,
 }
 
-impl<B: Backend> SnapshotSections<B> {
+impl<B: BlockStoreBackend> SnapshotSections<B> {
     pub(crate) fn write(self, out: &mut dyn Write) -> io::Result<()> {
         if self.rules.ignores_codecs {
             write_start(IGNORES_CODECS, 0, out)?;

@@ -101,13 +101,17 @@ struct Fields<'a, Extension> {
 
 impl<'de, C: Deserialize<'de>, S: CidStore> Deserialize<'de> for StateCommand<C, S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_struct("StateCommand", &["format", "cid", "bytes", "$extension"], Reader(PhantomData))
+        deserializer.deserialize_struct(
+            "StateCommand",
+            &["format", "cid", "bytes", "$extension"],
+            StateCommandVisitor(PhantomData),
+        )
     }
 }
 
-struct Reader<C, S>(PhantomData<fn() -> (C, S)>);
+struct StateCommandVisitor<C, S>(PhantomData<fn() -> (C, S)>);
 
-impl<'de, C: Deserialize<'de>, S: CidStore> Visitor<'de> for Reader<C, S> {
+impl<'de, C: Deserialize<'de>, S: CidStore> Visitor<'de> for StateCommandVisitor<C, S> {
     type Value = StateCommand<C, S>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -18,7 +18,7 @@ use crate::rows::records::KeyValuePage;
 use crate::state::transaction::ErasedBlocks;
 
 /// A view of the state with tentative changes, which are never written to it.
-pub(super) struct DryRun<'a, S: CidStore> {
+pub(super) struct DryRunState<'a, S: CidStore> {
     state: &'a CidBlocks<S>,
     changes: Mutex<DryRunChanges>,
 }
@@ -33,7 +33,7 @@ struct DryRunChanges {
     removed_bytes: usize,
 }
 
-impl<'a, S: CidStore> DryRun<'a, S> {
+impl<'a, S: CidStore> DryRunState<'a, S> {
     pub(super) fn over(state: &'a CidBlocks<S>) -> Self {
         Self { state, changes: Mutex::default() }
     }
@@ -67,7 +67,7 @@ impl<'a, S: CidStore> DryRun<'a, S> {
     }
 }
 
-impl<S: CidStore> ErasedBlocks for DryRun<'_, S> {
+impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let changed = self.changes.lock().entries.get(key).cloned();
         changed.map_or_else(|| self.state.entry(key), Ok)

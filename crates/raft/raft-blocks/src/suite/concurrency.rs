@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use crate::suite::factory::StoreFactory;
-use crate::suite::probe::{Block, CheckResult, Presence, StoreUnderTest, small};
+use crate::suite::probe::{Block, BlockPresence, CheckResult, StoreUnderTest, small};
 
 /// Overlaps calls in two ways: within one task, for a store that awaits, and from several threads, for a store that
 /// blocks.
@@ -29,7 +29,7 @@ async fn on_threads<S: CidStore>(store: Arc<StoreUnderTest<S>>, kept: [Block; 2]
     let stop = StopOnDrop(Arc::clone(&is_done));
     let reader = spawn(&store, move |store| {
         while !is_done.load(Ordering::Relaxed) {
-            block_on(store.expect(Presence::Present, &kept))?;
+            block_on(store.expect(BlockPresence::Present, &kept))?;
             thread::yield_now();
         }
         Ok(())
@@ -52,7 +52,7 @@ async fn write(store: &StoreUnderTest<impl CidStore>) -> CheckResult {
 
 async fn read(store: &StoreUnderTest<impl CidStore>, kept: &[Block]) -> CheckResult {
     for _ in 0..4 * ROUNDS {
-        store.expect(Presence::Present, kept).await?;
+        store.expect(BlockPresence::Present, kept).await?;
     }
     Ok(())
 }

@@ -44,10 +44,10 @@ impl<S: CidStore> StoreUnderTest<S> {
         self.0.has(cid).await.map_err(|error| format!("`has` failed for {cid}: {}", describe(&*error)))
     }
 
-    pub(super) async fn expect(&self, expected: Presence, blocks: &[Block]) -> CheckResult {
+    pub(super) async fn expect(&self, expected: BlockPresence, blocks: &[Block]) -> CheckResult {
         let (is_present, state) = match expected {
-            Presence::Present => (true, "present"),
-            Presence::Absent => (false, "absent"),
+            BlockPresence::Present => (true, "present"),
+            BlockPresence::Absent => (false, "absent"),
         };
         for (cid, bytes) in blocks {
             if self.has(cid).await? != is_present {
@@ -73,16 +73,16 @@ impl<S: CidStore> StoreUnderTest<S> {
 
     /// Puts absent blocks, and deletes them again.
     pub(super) async fn cycle(&self, blocks: &[Block]) -> CheckResult {
-        self.expect(Presence::Absent, blocks).await?;
+        self.expect(BlockPresence::Absent, blocks).await?;
         self.put(blocks).await?;
-        self.expect(Presence::Present, blocks).await?;
+        self.expect(BlockPresence::Present, blocks).await?;
         self.delete(blocks).await?;
-        self.expect(Presence::Absent, blocks).await
+        self.expect(BlockPresence::Absent, blocks).await
     }
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Presence {
+pub(super) enum BlockPresence {
     Present,
     Absent,
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cid::Cid;
 
 use crate::suite::factory::StoreFactory;
-use crate::suite::probe::Presence::{Absent, Present};
+use crate::suite::probe::BlockPresence::{Absent, Present};
 use crate::suite::probe::{
     Block, CheckResult, RAW, StoreUnderTest, called, chain, describe, identity, noise, raw, small,
 };

@@ -6,7 +6,7 @@ use blockraft_raft::{ErrorKind, NodeId};
 use cid::Cid;
 
 use crate::adoption::check_durable;
-use crate::adoption::outcome::Adopted;
+use crate::adoption::outcome::BlockAdoptionOutcome;
 use crate::calls::BlockNode;
 use crate::error::BlockError;
 use crate::tests::cids::with;
@@ -24,7 +24,7 @@ async fn a_store_is_adopted_without_a_write_and_outlives_its_first_member() {
         let store = group.store(1);
         store.replace(with(0..1_200).1.blocks());
         store.damage(&cid(0));
-        assert_eq!(soon(group[1].adopt(cids(0..1_200))).await.unwrap(), Adopted { added: 1_200, lost: 1 });
+        assert_eq!(soon(group[1].adopt(cids(0..1_200))).await.unwrap(), BlockAdoptionOutcome { added: 1_200, lost: 1 });
         assert_eq!(soon(group[1].adopt(cids(0..1_200))).await.unwrap().added, 0);
         for id in [2, 3] {
             group.start_new(id).await;
@@ -55,7 +55,7 @@ async fn a_quorum_adopts_and_ignores_codecs_and_the_third_member_catches_up() {
             group.shut_down(3).await;
             group.store(1).replace(with(0..9).1.blocks());
             soon(group[1].ignore_codecs()).await.unwrap();
-            assert_eq!(soon(group[1].adopt(cids(0..9))).await.unwrap(), Adopted { added: 9, lost: 0 });
+            assert_eq!(soon(group[1].adopt(cids(0..9))).await.unwrap(), BlockAdoptionOutcome { added: 9, lost: 0 });
             group.store(2).assert_holds(0..9);
             if needs_snapshot {
                 group.compact().await;
@@ -140,7 +140,7 @@ async fn blocks_that_cannot_be_adopted_are_reported_and_all_others_are_replicate
     let error = soon(group[1].adopt(first.into_iter().chain(cids(0..1_100)))).await.unwrap_err();
     assert!(matches!(&error, BlockError::Store(error) if error.kind() == io::ErrorKind::PermissionDenied));
     let partial = error.partial_adoption().unwrap();
-    assert_eq!(partial.adopted, Adopted { added: 1_099, lost: 0 });
+    assert_eq!(partial.adopted, BlockAdoptionOutcome { added: 1_099, lost: 0 });
     assert_eq!(partial.skipped, 4);
     assert_says(&error, "a locked shard");
     assert_says(&error, &format!("block {unknown}: can't verify"));
@@ -151,7 +151,7 @@ async fn blocks_that_cannot_be_adopted_are_reported_and_all_others_are_replicate
     assert_eq!(store.blocks().len(), 1_101);
 
     store.0.lock().unreadable.clear();
-    assert_eq!(soon(group[1].adopt(cids(0..1_100))).await.unwrap(), Adopted { added: 1, lost: 0 });
+    assert_eq!(soon(group[1].adopt(cids(0..1_100))).await.unwrap(), BlockAdoptionOutcome { added: 1, lost: 0 });
 }
 
 #[tokio::test(start_paused = true)]

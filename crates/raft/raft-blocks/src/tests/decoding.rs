@@ -7,18 +7,18 @@ use blockraft_raft::{EncodedCommand, Snapshot};
 use bytes::Bytes;
 use futures::future::join_all;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::blocks::Blocks;
 use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
 use crate::command::Command;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::tests::cids::{encode, kinds, with};
 use crate::tests::group::Group;
 use crate::tests::state::{block, bytes, hash};
 use crate::tests::store::{Change, Cids, DIGESTS, RAW, REVERSED, Store, cid_with, data, delete, put};
 
-fn decode<B: Backend>(blocks: &Replica<B>, commands: &[Bytes]) -> Option<Vec<B::Command>> {
+fn decode<B: BlockStoreBackend>(blocks: &BlockStoreReplica<B>, commands: &[Bytes]) -> Option<Vec<B::Command>> {
     blocks.decode(commands.iter().cloned().map(EncodedCommand::from))
 }
 
@@ -74,7 +74,7 @@ pub(super) fn commands_that_are_decoded_together_keep_their_order_and_have_no_wr
 }
 
 /// The last command is a put.
-fn check<B: Backend>(app: &Replica<B>, commands: &[Bytes], encode: impl Fn(B::Command) -> Vec<u8>) {
+fn check<B: BlockStoreBackend>(app: &BlockStoreReplica<B>, commands: &[Bytes], encode: impl Fn(B::Command) -> Vec<u8>) {
     assert_eq!(Vec::from_iter(decode(app, commands).unwrap().into_iter().map(encode)), commands);
     let (last, earlier) = commands.split_last().unwrap();
     let short = last.slice(..last.len() - 1);

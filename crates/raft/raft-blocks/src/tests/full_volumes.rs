@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_raft::{Deduplicated, ErrorKind, Request};
-use blockraft_table::memory::Fault;
+use blockraft_table::memory::FailingTableOperation;
 use blockraft_table::table::{FlushError, WriteError};
-use blockraft_table::{KeyRange, MemoryTable, Table, TableSpace, View, WriteBatch};
+use blockraft_table::{KeyRange, MemoryTable, Table, TableDiskSpace, View, WriteBatch};
 use blockraft_table_redb::RedbTable;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::rows::Rows;
+use crate::rows::BufferedRowTable;
 use crate::rows::map::RowRange;
 use crate::tests::group::{Group, until};
 use crate::tests::scans::{entries, save};
@@ -47,14 +47,14 @@ impl Table for Small {
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
         let mut disk = self.disk.lock();
         if disk.failing_batch == Some(disk.batches.len()) {
-            self.table.inject(Fault::Write);
+            self.table.inject(FailingTableOperation::Write);
         }
         disk.batches.push(batch.changes.len());
         self.table.write(batch)
     }
 
-    fn space(&self) -> Option<TableSpace> {
-        let mut space = TableSpace::default();
+    fn space(&self) -> Option<TableDiskSpace> {
+        let mut space = TableDiskSpace::default();
         space.volume_bytes = 256 << 20;
         space.free_bytes = self.disk.lock().free_mib << 20;
         space.page_bytes = 100 << 20;
@@ -146,7 +146,7 @@ async fn a_member_that_starts_on_a_full_volume_tries_the_commands_within_request
 pub(super) fn a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash() {
     for crash in 0..6 {
         let table = Small::with_free_mib(200);
-        let mut rows = Rows::open(Arc::new(table.clone()), 0).unwrap();
+        let mut rows = BufferedRowTable::open(Arc::new(table.clone()), 0).unwrap();
         (0..2_000_u16).for_each(|key| rows.insert(RowRange::Entries, &key.to_be_bytes(), vec![1]));
         rows.commit(b"before");
         save(&mut rows).unwrap();
@@ -162,7 +162,7 @@ pub(super) fn a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash()
 
         table.table.cut_power(0);
         table.disk.lock().failing_batch = None;
-        let rows = Rows::open(Arc::new(table.clone()), 0).unwrap();
+        let rows = BufferedRowTable::open(Arc::new(table.clone()), 0).unwrap();
         assert!(table.disk.lock().batches.iter().all(|changes| *changes < 600));
         if crash == 0 {
             assert_eq!((rows.position(), entries(&rows, &[]).count()), (Some(&b"before"[..]), 2_000));
@@ -186,7 +186,7 @@ fn a_journal_keeps_its_bytes() {
     let journal = [set(&[0], b"\xffjournal"), set(&[0xe0, 0, 0, 0, 0, 0, 0, 0, 1], &part)];
     let changes = journal.into_iter().chain([set(b"\x07a", &[]), set(b"\x07cc", &[])]).collect();
     table.write(WriteBatch { changes }).unwrap();
-    let rows = Rows::open(Arc::new(table), 0).unwrap();
+    let rows = BufferedRowTable::open(Arc::new(table), 0).unwrap();
     assert_eq!(rows.position(), Some(&b"p"[..]));
     assert_eq!(Vec::from_iter(entries(&rows, &[])), [(b"b".to_vec(), vec![9])]);
 }
@@ -194,9 +194,9 @@ fn a_journal_keeps_its_bytes() {
 #[test]
 fn removals_free_pages_within_the_file_of_a_table() {
     let directory = tempfile::tempdir().unwrap();
-    let reusable_mib = |change: fn(&mut Rows, u8)| {
+    let reusable_mib = |change: fn(&mut BufferedRowTable, u8)| {
         let table = Arc::new(RedbTable::open(directory.path().join("table")).unwrap());
-        let mut rows = Rows::open(Arc::<RedbTable>::clone(&table), 0).unwrap();
+        let mut rows = BufferedRowTable::open(Arc::<RedbTable>::clone(&table), 0).unwrap();
         (0..160).for_each(|key| change(&mut rows, key));
         save(&mut rows).unwrap();
         table.count_reusable_space();

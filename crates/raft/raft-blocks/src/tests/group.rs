@@ -14,7 +14,7 @@ use blockraft_raft::{App, Builder, Error, MemoryStorage, Network, NodeId, RaftCo
 use blockraft_table::MemoryTable;
 use blockraft_testkit::rand::SeedableRng;
 use blockraft_testkit::rand::rngs::StdRng;
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::{Binding, Bulk, SendError, Transport, TransportOpener};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -258,7 +258,7 @@ struct Link {
 }
 
 impl Link {
-    fn new(id: u64, inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
+    fn new(id: u64, inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<HookedTransport<Self>> {
         let (under_way, mut frames) = mpsc::unbounded_channel();
         let sender = Arc::clone(&inner);
         tokio::spawn(async move {
@@ -267,11 +267,11 @@ impl Link {
                 let _lost = sender.send(to, frame);
             }
         });
-        Arc::new(Hooked(Self { id, inner, traffic, under_way }))
+        Arc::new(HookedTransport(Self { id, inner, traffic, under_way }))
     }
 }
 
-impl Hooks for Link {
+impl TransportHooks for Link {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::MemoryStore;
 use blockraft_raft::{App, ErrorKind, SnapshotPurpose};
-use blockraft_table::memory::Fault;
+use blockraft_table::memory::FailingTableOperation;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, MemoryTable, Table, View, WriteBatch};
 use blockraft_testkit::rand::rngs::StdRng;
@@ -166,7 +166,7 @@ pub(super) async fn a_failed_read_of_the_list_stops_the_member_instead_of_hiding
     let mut group = on_disk(1).started(1).await;
     group.compact().await;
     pass(100).await;
-    group.table(1).unwrap().inject(Fault::Read);
+    group.table(1).unwrap().inject(FailingTableOperation::Read);
     assert_says(
         &soon(group[1].read(|blocks| blocks.has(&cid(0)))).await.unwrap_err(),
         "can't read or write the block list",

@@ -9,7 +9,7 @@ use blockraft_test_inputs::check_parser;
 use crate::command::Command;
 use crate::fetch_protocol::FetchOutcome;
 use crate::key::Key;
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::tests::cids::{decode, encode, kinds, with};
 use crate::tests::state::{block, bytes, hash, restore};
 use crate::tests::store::{Change, cid, data, delete};
@@ -63,7 +63,7 @@ fn mutated_snapshots_restore_only_valid_cids_and_intact_blocks() {
     });
 }
 
-type ByMultihash = Replica<Arc<dyn BlockStore>>;
+type ByMultihash = BlockStoreReplica<Arc<dyn BlockStore>>;
 
 fn replica(numbers: [u32; 2]) -> (Arc<ByMultihash>, Vec<Key>) {
     let replica = ByMultihash::new(Arc::new(MemoryStore::new()), true);

@@ -14,7 +14,7 @@ use cid::Cid;
 use futures::executor::block_on;
 use parking_lot::Mutex;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::cid_blocks::CidBlocks;
 use crate::cid_command::CidCommand;
 use crate::tests::cids::with;

@@ -12,27 +12,27 @@ use crate::key::Key;
 use crate::replica::paged;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValue, scan};
-use crate::rows::{KeySet, Rows};
+use crate::rows::{BufferedRowTable, KeySet};
 use crate::tests::lists::CountingTable;
 use crate::tests::store::{Cids, Store};
 
-pub(super) fn save(rows: &mut Rows) -> std::io::Result<()> {
+pub(super) fn save(rows: &mut BufferedRowTable) -> std::io::Result<()> {
     rows.seal(true);
     let sealed = rows.sealed_rows().unwrap();
     rows.writer()(&sealed).map(|()| rows.forget(&sealed))
 }
 
-pub(super) fn entries(rows: &Rows, first: &[u8]) -> impl Iterator<Item = KeyValue> {
+pub(super) fn entries(rows: &BufferedRowTable, first: &[u8]) -> impl Iterator<Item = KeyValue> {
     scan(first.to_vec(), |first, limit| rows.pairs(RowRange::Entries, first, limit)).map(Result::unwrap)
 }
 
-fn keys(rows: &Rows, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+fn keys(rows: &BufferedRowTable, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     paged(Some(Key::new(after)), |after| rows.page(KeySet::Listed, after, 4))
         .map(|key| key.unwrap().as_bytes().to_vec())
 }
 
 /// Changes an entry and a block of the same name.
-fn change(rows: &mut Rows, key: &[u8], is_present: bool) {
+fn change(rows: &mut BufferedRowTable, key: &[u8], is_present: bool) {
     rows.set(KeySet::Listed, &Key::new(key), is_present).unwrap();
     if is_present {
         rows.insert(RowRange::Entries, key, key.to_vec());
@@ -43,7 +43,7 @@ fn change(rows: &mut Rows, key: &[u8], is_present: bool) {
 
 #[test]
 pub(super) fn every_reader_of_a_closed_list_fails() {
-    let mut rows = Rows::open(Arc::new(MemoryTable::new()), 0).unwrap();
+    let mut rows = BufferedRowTable::open(Arc::new(MemoryTable::new()), 0).unwrap();
     change(&mut rows, b"saved", true);
     save(&mut rows).unwrap();
     change(&mut rows, b"recent", true);
@@ -67,7 +67,7 @@ pub(super) fn draining_queues_reads_a_few_rows_for_each_key() {
     const JOBS: u16 = 400;
     let job = |queue: u8, number: u16| [&[queue][..], &number.to_be_bytes()].concat();
     let table = CountingTable::default();
-    let mut rows = Rows::open(Arc::new(table.clone()), 0).unwrap();
+    let mut rows = BufferedRowTable::open(Arc::new(table.clone()), 0).unwrap();
     for (queue, number) in (0..2).flat_map(|queue| (1..=JOBS).map(move |number| (queue, number))) {
         change(&mut rows, &job(queue, number), true);
     }
@@ -95,7 +95,7 @@ pub(super) fn draining_queues_reads_a_few_rows_for_each_key() {
 #[test]
 pub(super) fn scans_are_those_of_a_plain_map_whatever_was_removed() {
     let mut rng = StdRng::seed_from_u64(1);
-    let mut rows = Rows::open(Arc::new(MemoryTable::new()), 0).unwrap();
+    let mut rows = BufferedRowTable::open(Arc::new(MemoryTable::new()), 0).unwrap();
     let mut plain = BTreeSet::new();
     for step in 0..4_000 {
         // Such keys are often direct neighbours.
@@ -118,7 +118,7 @@ pub(super) fn scans_are_those_of_a_plain_map_whatever_was_removed() {
 #[test]
 pub(super) fn a_page_of_large_values_is_short() {
     // This table has only the default `scan_page`.
-    let mut rows = Rows::open(Arc::new(CountingTable::default()), 0).unwrap();
+    let mut rows = BufferedRowTable::open(Arc::new(CountingTable::default()), 0).unwrap();
     let expected = BTreeMap::from_iter((0..12).map(|key| (vec![key], vec![key; 600 << 10])));
     for (key, value) in &expected {
         rows.insert(RowRange::Entries, key, value.clone());

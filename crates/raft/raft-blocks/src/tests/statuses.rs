@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use blockraft_raft::{ErrorKind, Measurement};
+use blockraft_raft::{ErrorKind, MemberMeasurement};
 use blockraft_table::table::ReadError;
 use parking_lot::Mutex;
 
@@ -18,8 +18,8 @@ async fn the_status_counts_stored_repaired_and_lost_blocks_and_shows_a_full_stor
     group.compact().await;
     let latest = Arc::new(Mutex::new(None));
     let seen = Arc::clone(&latest);
-    let observer = move |measurement: Measurement<'_>| {
-        if let Measurement::Status(status) = measurement {
+    let observer = move |measurement: MemberMeasurement<'_>| {
+        if let MemberMeasurement::Status(status) = measurement {
             *seen.lock() = status.store;
         }
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use blockraft_raft::{
-    App, Database, Deduplicated, Error, ErrorKind, ExternalData, Repairer, Request, Snapshot, SnapshotReader,
+    App, BlockRepairer, Database, Deduplicated, Error, ErrorKind, ExternalData, Request, Snapshot, SnapshotReader,
 };
 
 use blockraft_table::MemoryTable;
@@ -53,7 +53,7 @@ impl App for Named {
         Some(data.wrap(|app: &Self| &app.blocks, |(_, change)| core::slice::from_ref(change), Self::with_names))
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         self.blocks.repairer()
     }
 
@@ -81,7 +81,7 @@ impl App for Transparent {
         self.0.restore(snapshot)
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         self.0.repairer()
     }
 
@@ -172,7 +172,7 @@ impl App for Bare {
         self.blocks.restore(snapshot)
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         self.blocks.repairer().filter(|_| self.forwards_repairer)
     }
 }

@@ -2,16 +2,16 @@
 
 use std::io;
 
-use crate::backend::{Backend, BlockEffect};
+use crate::backend::{BlockEffect, BlockStoreBackend};
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
 use crate::list::ListRules;
-use crate::list::holders::ReleaseOutcome;
+use crate::list::holders::HoldReleaseOutcome;
 use crate::recent_deletes::RecentDeletes;
 use crate::rows::KeySet;
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Applies a command of `BlockNode` whose block is verified. Returns whether it added or released that caller's hold.
     pub(crate) fn apply(&mut self, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
         self.apply_as(Holder::BlockNode, key, effect)
@@ -74,7 +74,7 @@ impl<B: Backend> BlockTracker<B> {
     }
 
     fn delete(&mut self, holder: Holder, key: &Key) -> io::Result<bool> {
-        let ReleaseOutcome { was_held, unheld } = self.list.release_holds(key, holder)?;
+        let HoldReleaseOutcome { was_held, unheld } = self.list.release_holds(key, holder)?;
         // The logic can't cancel the adoption of a block that it merely names in a delete.
         let voids_adoption = holder == Holder::BlockNode || self.list.rules().holds.is_none() || !unheld.is_empty();
         if voids_adoption && self.list.rules().recent_deletes.is_some() {

@@ -4,13 +4,13 @@ use core::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::rows::KeySet;
 use crate::tracker::queue::RepairQueue;
 use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, JobSchedule, StoreJob};
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Records whether a background task is running to take jobs. When the task stops, all waiting reads are released.
     pub(crate) fn set_has_task(&mut self, has_task: bool) {
         self.schedule = has_task.then(JobSchedule::default);

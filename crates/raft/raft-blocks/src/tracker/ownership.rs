@@ -5,27 +5,27 @@
 
 use std::io;
 
-use blockraft_raft::Attachment;
+use blockraft_raft::StoreAttachment;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::key::Key;
 use crate::rows::KeySet;
-use crate::tracker::state::ownership::{OwnershipRecord, OwnershipVerdict};
+use crate::tracker::state::ownership::{OwnershipRecord, StoreOwnershipVerdict};
 use crate::tracker::state::pending_writes::PENDING_BYTES_MAX;
 use crate::tracker::state::{BlockTracker, StartupPhase};
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Attaches the tracker to a member with `record`, whose store has `label`.
-    pub(crate) fn attach(&mut self, member: &Attachment, record: OwnershipRecord, label: Option<&str>) {
+    pub(crate) fn attach(&mut self, member: &StoreAttachment, record: OwnershipRecord, label: Option<&str>) {
         self.has_saved_lists = self.is_durable && !member.saves_blocks;
         // The log may grow to twice its setting.
         let logged_bytes_max = usize::try_from(member.max_log_bytes.saturating_mul(4)).unwrap_or(usize::MAX);
         self.pending_writes.bytes_max = PENDING_BYTES_MAX.max(logged_bytes_max);
         self.ownership.verdict = match record.label.as_deref() {
-            _ if !self.has_saved_lists => OwnershipVerdict::Recognised,
-            Some(expected) if label == Some(expected) => OwnershipVerdict::Recognised,
-            None if label.is_none() && !record.has_run_unrecognised => OwnershipVerdict::Undecided,
-            _ => OwnershipVerdict::Unrecognised,
+            _ if !self.has_saved_lists => StoreOwnershipVerdict::Recognised,
+            Some(expected) if label == Some(expected) => StoreOwnershipVerdict::Recognised,
+            None if label.is_none() && !record.has_run_unrecognised => StoreOwnershipVerdict::Undecided,
+            _ => StoreOwnershipVerdict::Unrecognised,
         };
         self.ownership.record = record;
     }
@@ -69,7 +69,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Records that the store was replaced: it has lost its label, or has none of the blocks that it should have.
     pub(crate) fn found_replaced(&mut self) {
-        self.ownership.verdict = OwnershipVerdict::Unrecognised;
+        self.ownership.verdict = StoreOwnershipVerdict::Unrecognised;
         self.stage = if self.has_caught_up() {
             StartupPhase::Checking { after: None }
         } else {
@@ -83,7 +83,7 @@ impl<B: Backend> BlockTracker<B> {
         if self.ownership.is_unrecognised() {
             self.begin_inquiry();
         }
-        self.ownership.verdict = OwnershipVerdict::Recognised;
+        self.ownership.verdict = StoreOwnershipVerdict::Recognised;
         self.removals.request_scan();
     }
 

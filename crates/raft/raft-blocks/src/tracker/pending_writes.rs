@@ -3,7 +3,7 @@
 
 use std::io;
 
-use crate::backend::{Backend, PAGE_KEYS};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
 use crate::tracker::state::BlockTracker;
 
@@ -13,7 +13,7 @@ pub(crate) struct StoreBatch<Block> {
     pub(crate) blocks: Vec<Block>,
 }
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Adds a verified block to the pending writes, under its listed key.
     pub(crate) fn add_pending(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         let bytes = B::bytes(&block).len() + ENTRY_BYTES;

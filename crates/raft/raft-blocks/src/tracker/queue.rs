@@ -8,7 +8,7 @@ use std::io;
 use bytes::Bytes;
 
 use crate::key::Key;
-use crate::rows::{KeySet, Rows};
+use crate::rows::{BufferedRowTable, KeySet};
 
 /// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
 /// read it back, or doesn't respond.
@@ -90,7 +90,7 @@ impl RepairQueue {
     }
 
     /// Takes the next keys for which no read is waiting.
-    pub(super) fn next(&mut self, rows: &Rows) -> io::Result<Vec<Key>> {
+    pub(super) fn next(&mut self, rows: &BufferedRowTable) -> io::Result<Vec<Key>> {
         loop {
             let mut keys = Vec::from_iter(core::iter::from_fn(|| self.found.pop_first()).take(REPAIR_KEYS_MAX));
             if keys.is_empty() {

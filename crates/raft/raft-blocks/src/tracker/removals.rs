@@ -5,14 +5,14 @@
 
 use std::io;
 
-use crate::backend::{Backend, PAGE_KEYS};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
 use crate::rows::KeySet;
 use crate::tracker::state::removals::{BoundedMultihashSet, RemovalScan, multihash_of};
 use crate::tracker::state::schedule::StoreJob;
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Whether a saved state may list a block that has been deleted since.
     pub(crate) fn has_unsaved_deletes(&self) -> bool {
         !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
@@ -29,14 +29,14 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Records that the member is about to save its state. The deletes of an earlier save that failed are carried over
     /// to this one.
-    pub(crate) fn begin_save(&mut self) -> StartedSave {
+    pub(crate) fn begin_save(&mut self) -> StartedListSave {
         self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
-        StartedSave { ends_start: self.stage == StartupPhase::Saving, removal_events: self.removals.events }
+        StartedListSave { ends_start: self.stage == StartupPhase::Saving, removal_events: self.removals.events }
     }
 
     /// Records a successful save: the next start begins from a state that is at least as new as that at
     /// [`begin_save`](Self::begin_save).
-    pub(crate) fn saved(&mut self, save: &StartedSave) {
+    pub(crate) fn saved(&mut self, save: &StartedListSave) {
         self.removals.saved.append(core::mem::take(&mut self.removals.saving));
         self.removals.has_stale_rows &= save.removal_events != self.removals.events;
         if save.ends_start && self.stage == StartupPhase::Saving {
@@ -154,7 +154,7 @@ impl<B: Backend> BlockTracker<B> {
 }
 
 /// A save that has begun.
-pub(crate) struct StartedSave {
+pub(crate) struct StartedListSave {
     ends_start: bool,
     removal_events: u64,
 }

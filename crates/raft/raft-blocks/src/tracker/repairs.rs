@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::backend::{Backend, PAGE_KEYS};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
 use crate::rows::{KeyPage, KeySet};
 use crate::tracker::queue::RepairWaiter;
@@ -11,7 +11,7 @@ use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 /// How certain a member is that it lacks a block that it can't supply. The variants are ordered from least to most
 /// certain, and the group's verdict is the least certain one of any member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum AbsenceVerdict {
+pub(crate) enum BlockAbsenceVerdict {
     /// The member may have a copy after all, or doesn't list the block.
     Unknown,
     /// The member's store has no copy, but isn't recognised as the member's own.
@@ -23,14 +23,14 @@ pub(crate) enum AbsenceVerdict {
 /// The tracker's state just before a read of the store. Comparing it afterwards shows whether the read's result is
 /// still valid.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ReadEpoch {
+pub(crate) struct PreReadTrackerState {
     /// The number of snapshot restores so far; `None` while the member is catching up, restoring or identifying its
     /// store, since it may then have a copy elsewhere.
     settled: Option<u64>,
     removal_events: u64,
 }
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     pub(crate) fn is_missing(&self, key: &Key) -> io::Result<bool> {
         self.list.rows.contains(KeySet::Missing, key)
     }
@@ -63,7 +63,7 @@ impl<B: Backend> BlockTracker<B> {
 
     /// Returns whether the block was missing.
     pub(super) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
-        self.set_absence(key, AbsenceVerdict::Unknown)?;
+        self.set_absence(key, BlockAbsenceVerdict::Unknown)?;
         self.list.rows.set(KeySet::Missing, key, false)
     }
 
@@ -101,29 +101,29 @@ impl<B: Backend> BlockTracker<B> {
         };
     }
 
-    pub(crate) fn read_mark(&self) -> ReadEpoch {
+    pub(crate) fn read_mark(&self) -> PreReadTrackerState {
         let is_settled =
             self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided();
-        ReadEpoch { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
+        PreReadTrackerState { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
     }
 
     /// The verdict for a read that began at `mark`, and found no intact copy without failing.
-    pub(crate) fn absence(&self, key: &Key, mark: ReadEpoch) -> AbsenceVerdict {
+    pub(crate) fn absence(&self, key: &Key, mark: PreReadTrackerState) -> BlockAbsenceVerdict {
         // A joining member hasn't stored the puts in its log.
         let is_settled =
             mark.settled.is_some() && mark.settled == self.read_mark().settled && !self.ownership.is_joining();
         if !is_settled || !self.is_missing(key).unwrap_or(false) {
-            AbsenceVerdict::Unknown
+            BlockAbsenceVerdict::Unknown
         } else if self.ownership.is_recognised() {
-            AbsenceVerdict::Confirmed
+            BlockAbsenceVerdict::Confirmed
         } else {
-            AbsenceVerdict::Unconfirmed
+            BlockAbsenceVerdict::Unconfirmed
         }
     }
 
     /// Records that a read which began at `mark` has found an intact copy. Returns false if its file may have been
     /// deleted since.
-    pub(crate) fn verified(&mut self, key: &Key, mark: ReadEpoch) -> io::Result<bool> {
+    pub(crate) fn verified(&mut self, key: &Key, mark: PreReadTrackerState) -> io::Result<bool> {
         let is_current = mark.removal_events == self.removals.events && self.removals.events.is_multiple_of(2);
         if is_current {
             self.set_repaired(key)?;
@@ -159,7 +159,7 @@ impl<B: Backend> BlockTracker<B> {
             self.has_refused_fetched = true;
             self.queue.pause();
         }
-        self.set_absence(key, AbsenceVerdict::Unknown)?;
+        self.set_absence(key, BlockAbsenceVerdict::Unknown)?;
         self.record_error(key, error, !is_full);
         Ok(self.queue.take_waiters(key))
     }
@@ -189,17 +189,17 @@ impl<B: Backend> BlockTracker<B> {
     }
 
     /// Records the group's verdict on a block: the least certain verdict that any member gave during `inquiry`.
-    pub(crate) fn conclude(&mut self, key: &Key, absence: AbsenceVerdict, inquiry: u64) -> io::Result<()> {
-        if absence != AbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
-            self.progress += u64::from(absence == AbsenceVerdict::Confirmed && !self.is_lost(key)?);
+    pub(crate) fn conclude(&mut self, key: &Key, absence: BlockAbsenceVerdict, inquiry: u64) -> io::Result<()> {
+        if absence != BlockAbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
+            self.progress += u64::from(absence == BlockAbsenceVerdict::Confirmed && !self.is_lost(key)?);
             self.set_absence(key, absence)?;
         }
         Ok(())
     }
 
-    fn set_absence(&mut self, key: &Key, absence: AbsenceVerdict) -> io::Result<()> {
-        self.list.rows.set(self.lost(), key, absence == AbsenceVerdict::Confirmed)?;
-        self.list.rows.set(KeySet::Unconfirmed, key, absence == AbsenceVerdict::Unconfirmed).map(drop)
+    fn set_absence(&mut self, key: &Key, absence: BlockAbsenceVerdict) -> io::Result<()> {
+        self.list.rows.set(self.lost(), key, absence == BlockAbsenceVerdict::Confirmed)?;
+        self.list.rows.set(KeySet::Unconfirmed, key, absence == BlockAbsenceVerdict::Unconfirmed).map(drop)
     }
 
     /// Makes a read wait for the next attempt at a repair. Without a task, `waiter` is dropped at once.

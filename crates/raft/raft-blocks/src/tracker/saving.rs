@@ -8,9 +8,9 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::io;
 
-use crate::backend::{Backend, block_of};
+use crate::backend::{BlockStoreBackend, block_of};
 use crate::key::Key;
-use crate::rows::SealedRows;
+use crate::rows::FrozenRowLayers;
 use crate::rows::map::RowRange;
 use crate::tracker::state::{BlockTracker, UnflushedWrites};
 
@@ -18,10 +18,10 @@ use crate::tracker::state::{BlockTracker, UnflushedWrites};
 pub(crate) struct StartedFlush {
     repairs: u64,
     /// To be written once the store is flushed.
-    pub(crate) rows: Option<SealedRows>,
+    pub(crate) rows: Option<FrozenRowLayers>,
 }
 
-impl<B: Backend> BlockTracker<B> {
+impl<B: BlockStoreBackend> BlockTracker<B> {
     pub(super) fn load_pending(&mut self) -> io::Result<()> {
         for (key, bytes) in self.list.rows.all_pairs(RowRange::PendingWrites)? {
             let key = Key::new(&key);

@@ -8,16 +8,16 @@ pub(super) mod schedule;
 use std::collections::BTreeSet;
 use std::io;
 
-use crate::backend::Backend;
+use crate::backend::BlockStoreBackend;
 use crate::key::Key;
 use crate::list::BlockList;
 use crate::tracker::queue::RepairQueue;
 use crate::tracker::state::ownership::StoreOwnership;
 use crate::tracker::state::pending_writes::PendingWrites;
-use crate::tracker::state::removals::Removals;
+use crate::tracker::state::removals::PendingBlockRemovals;
 use crate::tracker::state::schedule::JobSchedule;
 
-pub(crate) struct BlockTracker<B: Backend> {
+pub(crate) struct BlockTracker<B: BlockStoreBackend> {
     pub(super) list: BlockList,
     /// Whether the store outlasts the process.
     pub(super) is_durable: bool,
@@ -28,7 +28,7 @@ pub(crate) struct BlockTracker<B: Backend> {
     pub(super) ownership: StoreOwnership,
     pub(super) pending_writes: PendingWrites<B::Block>,
     pub(super) unflushed: UnflushedWrites,
-    pub(super) removals: Removals,
+    pub(super) removals: PendingBlockRemovals,
     pub(super) queue: RepairQueue,
     /// `None` while no task runs.
     pub(super) schedule: Option<JobSchedule>,

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::admission::cost::ApplyCost;
 
 #[derive(Debug)]
-pub(crate) struct Backlog {
+pub(crate) struct ApplyBacklogTracker {
     request_timeout: Duration,
     /// Commit indexes that this member hasn't applied, each with the time at which it was first seen.
     unapplied: VecDeque<(LogIndex, Instant)>,
@@ -61,7 +61,7 @@ struct MajorityBacklog {
     is_busy: bool,
 }
 
-impl Backlog {
+impl ApplyBacklogTracker {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             request_timeout,

@@ -16,11 +16,11 @@ pub(crate) type CommandKind = u64;
 
 /// A number of commands for each kind.
 #[derive(Debug, Default)]
-pub(crate) struct KindCounts(BTreeMap<CommandKind, usize>);
+pub(crate) struct CommandKindCounts(BTreeMap<CommandKind, usize>);
 
 /// Upper bounds for the cost of each command kind, derived from recent applies.
 #[derive(Debug)]
-pub(crate) struct KindCosts {
+pub(crate) struct CommandKindCosts {
     /// Also the time constant with which measurements lose their weight.
     request_timeout: Duration,
     updated: Option<Instant>,
@@ -30,7 +30,7 @@ pub(crate) struct KindCosts {
     applied: BTreeMap<CommandKind, f64>,
 }
 
-impl KindCounts {
+impl CommandKindCounts {
     pub(crate) fn add(&mut self, kinds: impl Iterator<Item = CommandKind>) {
         kinds.for_each(|kind| *self.0.entry(kind).or_default() += 1);
     }
@@ -40,7 +40,7 @@ impl KindCounts {
     }
 }
 
-impl KindCosts {
+impl CommandKindCosts {
     pub(crate) const fn new(request_timeout: Duration) -> Self {
         Self { request_timeout, updated: None, seconds: 0.0, applied: BTreeMap::new() }
     }
@@ -59,7 +59,7 @@ impl KindCosts {
     }
 
     /// Records this member's commands of the last call.
-    pub(crate) fn applied(&mut self, counts: &KindCounts) {
+    pub(crate) fn applied(&mut self, counts: &CommandKindCounts) {
         for (kind, commands) in &counts.0 {
             *self.applied.entry(*kind).or_default() += *commands as f64;
         }

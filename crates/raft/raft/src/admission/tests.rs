@@ -7,12 +7,12 @@ use tokio::time::Instant;
 
 use crate::admission::backlog::{BacklogReport, BacklogSample};
 use crate::admission::cost::{ApplyCost, ApplySample};
-use crate::admission::{Admission, PendingCommands};
+use crate::admission::{PendingCommands, WriteAdmissionControl};
 
 #[test]
 pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
     for milliseconds in [1, 30, 45, 60, 80, 200, 400, 600] {
-        let mut admission = Admission::new(TIMEOUT);
+        let mut admission = WriteAdmissionControl::new(TIMEOUT);
         let mut now = Instant::now();
         let time = Duration::from_millis(milliseconds);
         let mut commands = 1;
@@ -42,7 +42,7 @@ pub(crate) fn only_a_majority_that_keeps_reporting_holds_the_window() {
 fn a_small_window_of_any_size_has_space_for_two_batches() {
     for milliseconds in 30..100 {
         let now = Instant::now();
-        let mut admission = Admission::new(TIMEOUT);
+        let mut admission = WriteAdmissionControl::new(TIMEOUT);
         admission.applied(ApplySample { time: Duration::from_millis(10 * milliseconds), ..apply(10, 1) }, now);
         let sent = admission.window(IDLE, now).batch;
         let window = admission.window(PendingCommands { batches: 1, sent, bytes: 0, queued: 100 }, now);
@@ -54,7 +54,7 @@ fn a_small_window_of_any_size_has_space_for_two_batches() {
 pub(crate) fn only_a_distant_member_starts_a_third_batch() {
     let admits_third = |latency: Duration| {
         let began = Instant::now();
-        let mut admission = Admission::new(TIMEOUT);
+        let mut admission = WriteAdmissionControl::new(TIMEOUT);
         admission.applied(apply(10, 1), began);
         (0..3).for_each(|_| admission.on_response(began, began + latency));
         admission.window(PendingCommands { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
@@ -66,7 +66,7 @@ pub(crate) fn only_a_distant_member_starts_a_third_batch() {
 #[test]
 pub(crate) fn joined_commits_take_a_quarter_of_the_timeout() {
     let now = Instant::now();
-    let mut admission = Admission::new(TIMEOUT);
+    let mut admission = WriteAdmissionControl::new(TIMEOUT);
     assert_eq!(admission.joined_commands_max(now), 0);
     admission.applied(apply(900, 1), now);
     assert_eq!(admission.joined_commands_max(now), 250);
@@ -85,7 +85,7 @@ fn the_larger_of_two_writers_expects_a_slow_batch_again() {
 /// Two batches took 200 ms and the last 400 ms, at a member that sent `own_commands` of 900.
 fn time_needed_after_slow_batch(own_commands: usize) -> Duration {
     let mut now = Instant::now();
-    let mut admission = Admission::new(TIMEOUT);
+    let mut admission = WriteAdmissionControl::new(TIMEOUT);
     admission.applied(ApplySample { own_commands, ..apply(900, 1) }, now);
     for milliseconds in [200, 200, 400] {
         let began = now;
@@ -146,8 +146,8 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
 }
 
 /// Member 1 of three, whose peers report that they have applied nothing.
-fn with_stuck_majority() -> (Admission, Instant) {
-    let mut admission = Admission::new(TIMEOUT);
+fn with_stuck_majority() -> (WriteAdmissionControl, Instant) {
+    let mut admission = WriteAdmissionControl::new(TIMEOUT);
     let now = Instant::now();
     admission.sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
     (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(), now));

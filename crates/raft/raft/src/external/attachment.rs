@@ -15,7 +15,7 @@ use crate::storage::files::{FileStore, if_found};
 /// The member to which an [`ExternalStore`](crate::ExternalStore) is attached.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Attachment {
+pub struct StoreAttachment {
     /// Differs between any two groups, also between a group and one that was restored from its backup.
     pub group: String,
     /// The member's id.
@@ -24,11 +24,11 @@ pub struct Attachment {
     pub is_initial_member: bool,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
-    /// The record that the store last [saved](StoreRecord::save). It is empty in a new directory, and `None` in one of
+    /// The record that the store last [saved](LocalStoreRecord::save). It is empty in a new directory, and `None` in one of
     /// blockraft 0.6 or earlier.
     pub saved_record: Option<Vec<u8>>,
     /// Where the store keeps its record.
-    pub record: StoreRecord,
+    pub record: LocalStoreRecord,
     /// Whether the member saves its state as full snapshots, which contain the blocks.
     pub saves_blocks: bool,
     /// Whether the member runs its application on threads that may block. A member in memory has none.
@@ -42,8 +42,8 @@ pub struct Attachment {
 /// A member on an empty storage, to which an [`ExternalStore`](crate::ExternalStore) may object.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct NewMember {
-    /// The [group](Attachment::group) that the member is about to record. `None` if it would bootstrap one.
+pub struct NewMemberInfo {
+    /// The [group](StoreAttachment::group) that the member is about to record. `None` if it would bootstrap one.
     pub group: Option<String>,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
@@ -52,9 +52,9 @@ pub struct NewMember {
 }
 
 /// A small record in the member's directory, which belongs to its store and isn't replicated.
-pub struct StoreRecord(Weak<dyn FileStore>);
+pub struct LocalStoreRecord(Weak<dyn FileStore>);
 
-impl StoreRecord {
+impl LocalStoreRecord {
     pub(crate) fn new(files: &Arc<dyn FileStore>) -> Self {
         Self(Arc::downgrade(files))
     }
@@ -69,9 +69,9 @@ impl StoreRecord {
     }
 }
 
-impl fmt::Debug for StoreRecord {
+impl fmt::Debug for LocalStoreRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StoreRecord").finish_non_exhaustive()
+        f.debug_struct("LocalStoreRecord").finish_non_exhaustive()
     }
 }
 

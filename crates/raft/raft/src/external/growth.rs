@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::app::App;
-use crate::batch::EncodedCall;
+use crate::batch::EncodedCallCommands;
 use crate::error::{Error, ErrorKind};
 use crate::running_member::RunningMember;
 use crate::snapshot::decode;
@@ -40,7 +40,7 @@ impl<A: App> RunningMember<A> {
     /// Tries each command of `call` on the latest state, and fails if one would enlarge it. The member `full` has no space for that.
     pub(crate) fn refuse_growth(
         &self,
-        call: &EncodedCall,
+        call: &EncodedCallCommands,
         full: NodeId,
     ) -> impl Future<Output = Result<(), Error>> + use<'_, A> {
         let commands = (!call.adds_blocks).then(|| Vec::from_iter(call.commands().map(<[u8]>::to_vec)));

@@ -8,11 +8,11 @@ use blockraft_types::Membership;
 use data_encoding::HEXLOWER;
 
 use crate::app::App;
-use crate::external::attachment::{Attachment, StoreRecord, read_record};
+use crate::external::attachment::{LocalStoreRecord, StoreAttachment, read_record};
 use crate::external::store::{ExternalStore, SnapshotPurpose};
 use crate::snapshot::{Snapshot, encode};
 use crate::storage::files::FileStore;
-use crate::storage::identity::{Identity, birth};
+use crate::storage::identity::{StoredMemberIdentity, birth};
 
 /// The application's store, through whichever method it forwards.
 pub(crate) fn store_of<A: App>(app: &A) -> Option<Arc<dyn ExternalStore>> {
@@ -40,18 +40,18 @@ pub(crate) fn attach<A: App>(
     store: &dyn ExternalStore,
     app: &mut A,
     files: &Arc<dyn FileStore>,
-    identity: &Identity,
+    identity: &StoredMemberIdentity,
     genesis: &Membership,
     limits: StoreLimits,
     takes_over_store: bool,
 ) -> io::Result<()> {
-    store.attach(Attachment {
+    store.attach(StoreAttachment {
         group: group_name(genesis)?,
         member: identity.node,
         is_initial_member: genesis.incarnation(identity.node).is_some(),
         takes_over_store,
         saved_record: read_record(files.as_ref())?,
-        record: StoreRecord::new(files),
+        record: LocalStoreRecord::new(files),
         saves_blocks: app.database().is_none() && app.local_snapshot().is_none(),
         has_threads: files.blocks(),
         request_timeout: limits.request_timeout,

@@ -18,14 +18,14 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use crate::message::Message;
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::storage::files::{FileStore, with_files};
 
 pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The member and its peers, as the task of an [`ExternalStore`](crate::ExternalStore) sees them.
 pub struct Peers {
-    group: Arc<dyn ErasedMember>,
+    group: Arc<dyn TypeErasedMember>,
     files: Arc<dyn FileStore>,
     next_token: AtomicU64,
     responses: Arc<PendingResponses>,
@@ -60,7 +60,7 @@ impl PendingResponses {
 impl Peers {
     /// The tokens of the requests follow the random number `token`.
     pub(crate) fn new(
-        group: Arc<dyn ErasedMember>,
+        group: Arc<dyn TypeErasedMember>,
         files: Arc<dyn FileStore>,
         token: u64,
         responses: Arc<PendingResponses>,
@@ -110,7 +110,7 @@ impl Peers {
     #[doc(hidden)]
     pub async fn simulated_delay(&self) {
         if let Some(delays) = self.files.delays() {
-            delays.wait(StorageWork::Store).await;
+            delays.wait(StorageWorkKind::Store).await;
         }
     }
 
@@ -145,7 +145,7 @@ impl Peers {
 }
 
 /// A running member without the type of its application.
-pub(crate) trait ErasedMember: Send + Sync {
+pub(crate) trait TypeErasedMember: Send + Sync {
     fn transport(&self) -> &dyn Transport;
     fn request_timeout(&self) -> Duration;
     fn connected(&self) -> Vec<NodeId>;

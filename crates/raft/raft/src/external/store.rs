@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::external::attachment::{Attachment, NewMember};
+use crate::external::attachment::{NewMemberInfo, StoreAttachment};
 use crate::external::command::{EncodedCommand, OriginalCommand};
 use crate::external::peers::Peers;
 use crate::external::report::StoreReport;
@@ -25,13 +25,13 @@ pub trait ExternalStore: Send + Sync + 'static {
     ///
     /// # Errors
     /// The store failed. The member doesn't start.
-    fn objection(&self, member: &NewMember) -> io::Result<Option<String>>;
+    fn objection(&self, member: &NewMemberInfo) -> io::Result<Option<String>>;
 
     /// Ties the store to the member, before any state is restored or applied. May block.
     ///
     /// # Errors
     /// The store failed, or belongs to another group. The member doesn't start.
-    fn attach(&self, member: Attachment) -> io::Result<()>;
+    fn attach(&self, member: StoreAttachment) -> io::Result<()>;
 
     /// The background task. The member stops if it returns, and drops it before a shutdown.
     fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error>;
@@ -121,16 +121,16 @@ pub enum SnapshotPurpose {
 }
 
 /// The part of [`ExternalData`](crate::ExternalData) that needs no knowledge of the application. See [`App::repairer`](crate::App::repairer).
-pub struct Repairer(pub(crate) Arc<dyn ExternalStore>);
+pub struct BlockRepairer(pub(crate) Arc<dyn ExternalStore>);
 
-impl From<Arc<dyn ExternalStore>> for Repairer {
+impl From<Arc<dyn ExternalStore>> for BlockRepairer {
     fn from(store: Arc<dyn ExternalStore>) -> Self {
         Self(store)
     }
 }
 
-impl fmt::Debug for Repairer {
+impl fmt::Debug for BlockRepairer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Repairer").finish_non_exhaustive()
+        f.debug_struct("BlockRepairer").finish_non_exhaustive()
     }
 }

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
 use crate::external::data::ExternalData;
-use crate::external::store::Repairer;
+use crate::external::store::BlockRepairer;
 use crate::requests::history::{Record, RequestHistory};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
@@ -168,7 +168,7 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         Some(data.wrap(Self::inner, |request| core::slice::from_ref(&request.command), Self::with_history))
     }
 
-    fn repairer(&self) -> Option<Repairer> {
+    fn repairer(&self) -> Option<BlockRepairer> {
         self.app.repairer()
     }
 

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use crate::applied::AppliedState;
-use crate::schema::notes::{ItemTypes, SnapshotNotes, SnapshotTypes, with_notes};
+use crate::schema::notes::{ItemTypes, SeenSnapshotItemTypes, SnapshotTypes, with_notes};
 use crate::schema::types::unless_accepted;
-use crate::schema::{Schema, TypeCheck, load, not_kept, store};
+use crate::schema::{MemberTypeSchema, TypeCheckMode, load, not_kept, store};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file::{self, CHECKSUM_BYTES};
 use crate::storage::files::{FileStore, RECEIVED, SNAPSHOT, if_found};
@@ -57,16 +57,16 @@ pub(crate) fn checksum(files: &dyn FileStore, name: &str) -> io::Result<u128> {
     Ok(u128::from_le_bytes(bytes))
 }
 
-impl Schema {
+impl MemberTypeSchema {
     /// The same snapshot, and a function that returns its items once it is written.
     pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> ItemTypes + use<>) {
         let items = Arc::new(Mutex::new(ItemTypes::default()));
         let result = Arc::clone(&items);
         let observed = match self.check {
-            TypeCheck::Off => snapshot,
-            TypeCheck::On => Snapshot::of_bytes(move |out| {
+            TypeCheckMode::Off => snapshot,
+            TypeCheckMode::On => Snapshot::of_bytes(move |out| {
                 let mut counted = CountingWriter { out, bytes: 0 };
-                let (written, notes) = with_notes(SnapshotNotes::default(), || snapshot.write_to(&mut counted));
+                let (written, notes) = with_notes(SeenSnapshotItemTypes::default(), || snapshot.write_to(&mut counted));
                 *items.lock() = ItemTypes { types: notes.types, is_complete: notes.item_bytes == counted.bytes };
                 written
             }),
@@ -89,12 +89,13 @@ impl Schema {
     ///
     /// The types that were read become the description, since a snapshot of an earlier release has none.
     pub(crate) fn restoring(&self, files: &dyn FileStore, restore: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        if self.check == TypeCheck::Off {
+        if self.check == TypeCheckMode::Off {
             return restore();
         }
         let old = stored(files)?.map(|types| types.items).unwrap_or_default();
         let expected = Some((old.clone(), self.accepted.clone()));
-        let (restored, notes) = with_notes(SnapshotNotes { expected, ..SnapshotNotes::default() }, restore);
+        let (restored, notes) =
+            with_notes(SeenSnapshotItemTypes { expected, ..SeenSnapshotItemTypes::default() }, restore);
         notes.refusal.map_or(restored, |change| Err(io::Error::other(change)))?;
         unless_accepted(&self.accepted, old.admit_replacements(&notes.types)).map_err(io::Error::other)?;
         if !old.covers(&notes.types) {
@@ -116,7 +117,7 @@ impl Schema {
     pub(crate) fn awaits_description(&self, checksum: u128) -> bool {
         let mut received = self.received.lock();
         received.matched = received.newest.take_if(|types| types.checksum == checksum);
-        received.matched.is_none() && self.check == TypeCheck::On
+        received.matched.is_none() && self.check == TypeCheckMode::On
     }
 
     /// Records the description of the received snapshot, if its sender gave one.

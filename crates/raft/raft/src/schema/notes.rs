@@ -62,7 +62,7 @@ fn compare(old: &StoredType, new: &StoredType) -> Result<(), TypeChange> {
 
 /// The item types that this thread has seen in the snapshot that it is writing or restoring.
 #[derive(Default)]
-pub(super) struct SnapshotNotes {
+pub(super) struct SeenSnapshotItemTypes {
     pub(super) types: Vec<StoredType>,
     pub(super) item_bytes: usize,
     /// During a restore: the description of the snapshot, and the ids of the accepted changes.
@@ -70,25 +70,25 @@ pub(super) struct SnapshotNotes {
     pub(super) refusal: Option<TypeChange>,
 }
 
-thread_local!(static NOTES: RefCell<Option<SnapshotNotes>> = const { RefCell::new(None) });
+thread_local!(static NOTES: RefCell<Option<SeenSnapshotItemTypes>> = const { RefCell::new(None) });
 
-pub(super) fn with_notes<T>(notes: SnapshotNotes, work: impl FnOnce() -> T) -> (T, SnapshotNotes) {
+pub(super) fn with_notes<T>(notes: SeenSnapshotItemTypes, work: impl FnOnce() -> T) -> (T, SeenSnapshotItemTypes) {
     /// Ends this thread's notes when dropped, also after a panic.
-    struct NotesGuard(Option<SnapshotNotes>);
+    struct SeenItemTypesGuard(Option<SeenSnapshotItemTypes>);
 
-    impl Drop for NotesGuard {
+    impl Drop for SeenItemTypesGuard {
         fn drop(&mut self) {
             NOTES.set(self.0.take());
         }
     }
 
-    let _outer = NotesGuard(NOTES.replace(Some(notes)));
+    let _outer = SeenItemTypesGuard(NOTES.replace(Some(notes)));
     (work(), NOTES.take().unwrap_or_default())
 }
 
 /// Notes that an item of the type `T` is about to be written or read. Fails if it would be misread.
 pub(crate) fn note<T: DeserializeOwned>() -> io::Result<()> {
-    let is_new = |notes: &SnapshotNotes| notes.types.iter().all(|seen| seen.name != type_name::<T>());
+    let is_new = |notes: &SeenSnapshotItemTypes| notes.types.iter().all(|seen| seen.name != type_name::<T>());
     let new = NOTES.with_borrow(|notes| notes.as_ref().is_some_and(is_new)).then(StoredType::of::<T>);
     NOTES.with_borrow_mut(|notes| {
         let Some(notes) = notes else { return Ok(()) };
@@ -111,7 +111,7 @@ pub(crate) fn note_bytes(bytes: usize) {
 
 /// The descriptions of snapshots that peers send.
 #[derive(Default)]
-pub(super) struct ReceivedTypes {
+pub(super) struct ReceivedSnapshotTypes {
     pub(super) newest: Option<SnapshotTypes>,
     /// The description of the snapshot that is about to be installed. A late message of another transfer doesn't
     /// replace it.

@@ -21,14 +21,14 @@ impl Shape {
     /// Names the part of `command`, a value of the type `own`, that this type lacks.
     pub(super) fn lacks(&self, own: &Self, command: &[u8]) -> Option<String> {
         match read_all(self, command, None) {
-            Err(ReadStop::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
-                Err(ReadStop::Wanted(name)) => Some(format!("the variant `{name}`")),
+            Err(ShapeReadStopReason::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
+                Err(ShapeReadStopReason::Wanted(name)) => Some(format!("the variant `{name}`")),
                 // A hand-written `Deserialize` may read other parts than its shape shows.
-                Err(ReadStop::NoVariant { .. }) => None,
+                Err(ShapeReadStopReason::NoVariant { .. }) => None,
                 _ => Some("a variant".to_owned()),
             },
-            Err(ReadStop::BytesLeft) => read_all(own, command, None).is_ok().then(|| "a field".to_owned()),
-            Ok(()) | Err(ReadStop::Unclear | ReadStop::Wanted(_)) => None,
+            Err(ShapeReadStopReason::BytesLeft) => read_all(own, command, None).is_ok().then(|| "a field".to_owned()),
+            Ok(()) | Err(ShapeReadStopReason::Unclear | ShapeReadStopReason::Wanted(_)) => None,
         }
     }
 
@@ -41,7 +41,7 @@ impl Shape {
     }
 }
 
-enum ReadStop<'a> {
+enum ShapeReadStopReason<'a> {
     /// The enum that begins `rest` bytes before the end doesn't have the variant.
     NoVariant {
         rest: usize,
@@ -53,10 +53,10 @@ enum ReadStop<'a> {
     Unclear,
 }
 
-fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Result<(), ReadStop<'a>> {
+fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Result<(), ShapeReadStopReason<'a>> {
     let mut reader = ShapeReader { bytes, wanted };
     reader.read(shape, None, DEPTH_MAX)?;
-    if reader.bytes.is_empty() { Ok(()) } else { Err(ReadStop::BytesLeft) }
+    if reader.bytes.is_empty() { Ok(()) } else { Err(ShapeReadStopReason::BytesLeft) }
 }
 
 /// Skips over postcard's encoding of a value.
@@ -79,13 +79,14 @@ impl<'a> ShapeReader<'a> {
         shape: &'a Shape,
         outer: Option<&ShapeScope<'a, '_>>,
         depth_left: u16,
-    ) -> Result<(), ReadStop<'a>> {
-        let depth_left = depth_left.checked_sub(1).ok_or(ReadStop::Unclear)?;
+    ) -> Result<(), ShapeReadStopReason<'a>> {
+        let depth_left = depth_left.checked_sub(1).ok_or(ShapeReadStopReason::Unclear)?;
         let scope = ShapeScope { shape, outer };
         match shape.kind {
             ShapeKind::Unknown => {
                 let mut ancestors = core::iter::successors(outer, |scope| scope.outer);
-                let repeated = shape.ancestor.and_then(|ancestor| ancestors.nth(ancestor)).ok_or(ReadStop::Unclear)?;
+                let repeated =
+                    shape.ancestor.and_then(|ancestor| ancestors.nth(ancestor)).ok_or(ShapeReadStopReason::Unclear)?;
                 self.read(repeated.shape, repeated.outer, depth_left)
             }
             ShapeKind::Bool | ShapeKind::U8 | ShapeKind::I8 => self.skip(1),
@@ -97,7 +98,7 @@ impl<'a> ShapeReader<'a> {
             ShapeKind::Fields => shape.parts.iter().try_for_each(|field| self.read(field, Some(&scope), depth_left)),
             ShapeKind::List => {
                 let count = self.number()?;
-                let element = shape.parts.first().ok_or(ReadStop::Unclear)?;
+                let element = shape.parts.first().ok_or(ShapeReadStopReason::Unclear)?;
                 if element.kind == ShapeKind::U8 {
                     return self.skip(count);
                 }
@@ -113,23 +114,23 @@ impl<'a> ShapeReader<'a> {
             }
             ShapeKind::Enum => {
                 let rest = self.bytes.len();
-                let variant = shape.variant(self.number()?).ok_or(ReadStop::NoVariant { rest })?;
+                let variant = shape.variant(self.number()?).ok_or(ShapeReadStopReason::NoVariant { rest })?;
                 if self.wanted == Some(rest) {
-                    return Err(ReadStop::Wanted(variant.names.first().map_or("", String::as_str)));
+                    return Err(ShapeReadStopReason::Wanted(variant.names.first().map_or("", String::as_str)));
                 }
                 self.read(variant, Some(&scope), depth_left)
             }
         }
     }
 
-    fn number(&mut self) -> Result<usize, ReadStop<'a>> {
-        let (number, rest) = postcard::take_from_bytes::<u64>(self.bytes).map_err(|_| ReadStop::Unclear)?;
+    fn number(&mut self) -> Result<usize, ShapeReadStopReason<'a>> {
+        let (number, rest) = postcard::take_from_bytes::<u64>(self.bytes).map_err(|_| ShapeReadStopReason::Unclear)?;
         self.bytes = rest;
-        usize::try_from(number).map_err(|_| ReadStop::Unclear)
+        usize::try_from(number).map_err(|_| ShapeReadStopReason::Unclear)
     }
 
-    fn skip(&mut self, count: usize) -> Result<(), ReadStop<'a>> {
-        self.bytes = self.bytes.get(count..).ok_or(ReadStop::Unclear)?;
+    fn skip(&mut self, count: usize) -> Result<(), ShapeReadStopReason<'a>> {
+        self.bytes = self.bytes.get(count..).ok_or(ShapeReadStopReason::Unclear)?;
         Ok(())
     }
 }

@@ -260,19 +260,19 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let (step, probe) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::List, type_name::<V>(), 1))?;
-        visitor.visit_seq(PartsAccess::new::<V>(step, probe, step.map_or(0, |_| 1)))
+        visitor.visit_seq(ProbePartsAccess::new::<V>(step, probe, step.map_or(0, |_| 1)))
     }
 
     /// A map is a list of pairs.
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let (_, pair) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::List, type_name::<V>(), 1))?;
         let (step, probe) = pair.enter::<V>(TraceResult::Unnamed(ShapeKind::Fields, type_name::<(V,)>(), 2))?;
-        visitor.visit_map(PartsAccess::new::<V>(step, probe, step.map_or(0, |_| 2)))
+        visitor.visit_map(ProbePartsAccess::new::<V>(step, probe, step.map_or(0, |_| 2)))
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
         let (step, probe) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::Fields, type_name::<V>(), count))?;
-        visitor.visit_seq(PartsAccess::new::<V>(step, probe, count))
+        visitor.visit_seq(ProbePartsAccess::new::<V>(step, probe, count))
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -291,7 +291,7 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         let (step, probe) = self.enter::<V>(TraceResult::Named(ShapeKind::Fields, type_name::<V>(), names))?;
-        let parts = PartsAccess::new::<V>(step, probe, names.len());
+        let parts = ProbePartsAccess::new::<V>(step, probe, names.len());
         if matches!(step, None | Some(PathStep::Position(_))) {
             visitor.visit_seq(parts)
         } else {
@@ -306,12 +306,12 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
         visitor: V,
     ) -> Result<V::Value, Error> {
         let (step, probe) = self.enter::<V>(TraceResult::Named(ShapeKind::Enum, type_name::<V>(), names))?;
-        visitor.visit_enum(PartsAccess::new::<V>(step, probe, names.len()))
+        visitor.visit_enum(ProbePartsAccess::new::<V>(step, probe, names.len()))
     }
 }
 
 /// Gives `probe` to the part that `step` names, and samples to the parts before it.
-struct PartsAccess<'a> {
+struct ProbePartsAccess<'a> {
     step: Option<PathStep>,
     probe: ProbeDeserializer<'a>,
     count: usize,
@@ -320,7 +320,7 @@ struct PartsAccess<'a> {
     takes_samples: bool,
 }
 
-impl<'a> PartsAccess<'a> {
+impl<'a> ProbePartsAccess<'a> {
     fn new<V>(step: Option<PathStep>, probe: ProbeDeserializer<'a>, count: usize) -> Self {
         Self { step, probe, count, taken: 0, takes_samples: step.is_none() || takes_samples::<V>() }
     }
@@ -334,7 +334,7 @@ impl<'a> PartsAccess<'a> {
     }
 }
 
-impl<'de> SeqAccess<'de> for PartsAccess<'_> {
+impl<'de> SeqAccess<'de> for ProbePartsAccess<'_> {
     type Error = Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
@@ -353,7 +353,7 @@ impl<'de> SeqAccess<'de> for PartsAccess<'_> {
     }
 }
 
-impl<'de> MapAccess<'de> for PartsAccess<'_> {
+impl<'de> MapAccess<'de> for ProbePartsAccess<'_> {
     type Error = Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
@@ -384,7 +384,7 @@ impl<'de> MapAccess<'de> for PartsAccess<'_> {
     }
 }
 
-impl<'de, 'a> EnumAccess<'de> for PartsAccess<'a> {
+impl<'de, 'a> EnumAccess<'de> for ProbePartsAccess<'a> {
     type Error = Error;
     type Variant = ProbeDeserializer<'a>;
 

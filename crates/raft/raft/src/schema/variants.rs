@@ -42,9 +42,9 @@ struct VariantHasher {
 /// Ends the serialization, without an allocation.
 #[derive(Debug, thiserror::Error)]
 #[error("stopped")]
-struct StopSerializing;
+struct StopSerializingSignal;
 
-impl serde::ser::Error for StopSerializing {
+impl serde::ser::Error for StopSerializingSignal {
     fn custom<T: Display>(_: T) -> Self {
         Self
     }
@@ -52,18 +52,18 @@ impl serde::ser::Error for StopSerializing {
 
 impl VariantHasher {
     #[inline]
-    const fn add(&mut self, index: u32) -> Result<&mut Self, StopSerializing> {
+    const fn add(&mut self, index: u32) -> Result<&mut Self, StopSerializingSignal> {
         let spread = (index as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.sum = self.sum.wrapping_add(spread ^ (spread >> 32));
         self.count += 1;
-        if self.count < self.count_max { Ok(self) } else { Err(StopSerializing) }
+        if self.count < self.count_max { Ok(self) } else { Err(StopSerializingSignal) }
     }
 }
 
 macro_rules! ignored {
     ($($method:ident($($value:ty)?);)*) => {$(
         #[inline]
-        fn $method(self $(, _: $value)?) -> Result<(), StopSerializing> {
+        fn $method(self $(, _: $value)?) -> Result<(), StopSerializingSignal> {
             Ok(())
         }
     )*};
@@ -72,7 +72,7 @@ macro_rules! ignored {
 macro_rules! entered {
     ($($method:ident($($argument:ty),*);)*) => {$(
         #[inline]
-        fn $method(self $(, _: $argument)*) -> Result<Self, StopSerializing> {
+        fn $method(self $(, _: $argument)*) -> Result<Self, StopSerializingSignal> {
             Ok(self)
         }
     )*};
@@ -80,7 +80,7 @@ macro_rules! entered {
 
 impl Serializer for &mut VariantHasher {
     type Ok = ();
-    type Error = StopSerializing;
+    type Error = StopSerializingSignal;
     type SerializeSeq = Self;
     type SerializeTuple = Self;
     type SerializeTupleStruct = Self;
@@ -105,19 +105,19 @@ impl Serializer for &mut VariantHasher {
         false
     }
 
-    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<(), StopSerializing> {
+    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<(), StopSerializingSignal> {
         Ok(())
     }
 
     /// Skips a `Vec<u8>` at once, also in an unoptimised build.
-    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<(), StopSerializing> {
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<(), StopSerializingSignal> {
         if type_name::<I::Item>() == type_name::<&u8>() {
             return Ok(());
         }
         items.into_iter().try_for_each(|item| item.serialize(&mut *self))
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), StopSerializing> {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), StopSerializingSignal> {
         value.serialize(self)
     }
 
@@ -125,12 +125,12 @@ impl Serializer for &mut VariantHasher {
         self,
         _: &'static str,
         value: &T,
-    ) -> Result<(), StopSerializing> {
+    ) -> Result<(), StopSerializingSignal> {
         value.serialize(self)
     }
 
     #[inline]
-    fn serialize_unit_variant(self, _: &'static str, index: u32, _: &'static str) -> Result<(), StopSerializing> {
+    fn serialize_unit_variant(self, _: &'static str, index: u32, _: &'static str) -> Result<(), StopSerializingSignal> {
         self.add(index).map(drop)
     }
 
@@ -140,7 +140,7 @@ impl Serializer for &mut VariantHasher {
         index: u32,
         _: &'static str,
         value: &T,
-    ) -> Result<(), StopSerializing> {
+    ) -> Result<(), StopSerializingSignal> {
         value.serialize(self.add(index)?)
     }
 
@@ -151,7 +151,7 @@ impl Serializer for &mut VariantHasher {
         index: u32,
         _: &'static str,
         _: usize,
-    ) -> Result<Self, StopSerializing> {
+    ) -> Result<Self, StopSerializingSignal> {
         self.add(index)
     }
 
@@ -162,7 +162,7 @@ impl Serializer for &mut VariantHasher {
         index: u32,
         _: &'static str,
         _: usize,
-    ) -> Result<Self, StopSerializing> {
+    ) -> Result<Self, StopSerializingSignal> {
         self.add(index)
     }
 }
@@ -171,14 +171,14 @@ macro_rules! compounds {
     ($($compound:ident: $($method:ident($($name:ty)?)),+;)*) => {$(
         impl $compound for &mut VariantHasher {
             type Ok = ();
-            type Error = StopSerializing;
+            type Error = StopSerializingSignal;
 
-            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<(), StopSerializing> {
+            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<(), StopSerializingSignal> {
                 value.serialize(&mut **self)
             })+
 
             #[inline]
-            fn end(self) -> Result<(), StopSerializing> {
+            fn end(self) -> Result<(), StopSerializingSignal> {
                 Ok(())
             }
         }

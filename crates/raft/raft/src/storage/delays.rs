@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use blockraft_driver::ApplyRange;
 use blockraft_driver::internal::ApplyJob;
-use blockraft_types::{Entry, NodeId, Sequence};
+use blockraft_types::{Entry, NodeId, SessionSequenceNumber};
 
 use crate::batch;
 
 /// A piece of work that a member on disk does on a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum StorageWork {
+pub enum StorageWorkKind {
     /// Applying entries with this many commands, perhaps behind a long read.
     Apply(usize),
     /// Freezing the state or syncing the database, before a compaction.
@@ -29,35 +29,35 @@ pub enum StorageWork {
 
 /// Returns a future that is awaited before each piece of work.
 #[derive(Clone)]
-pub(crate) struct DelayFn(pub(crate) Arc<dyn Fn(StorageWork) -> DelayFuture + Send + Sync>);
+pub(crate) struct DelayFn(pub(crate) Arc<dyn Fn(StorageWorkKind) -> DelayFuture + Send + Sync>);
 
 pub(crate) type DelayFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl DelayFn {
-    pub(crate) fn wait(&self, work: StorageWork) -> DelayFuture {
+    pub(crate) fn wait(&self, work: StorageWorkKind) -> DelayFuture {
         (self.0)(work)
     }
 }
 
 /// Converts each job of the state machine into the amount of work to simulate.
 #[derive(Default)]
-pub(crate) struct WorkCounter {
+pub(crate) struct SimulatedWorkCounter {
     /// The newest batch of each member. A repeated batch isn't executed, and takes no time.
-    newest: BTreeMap<NodeId, Sequence>,
+    newest: BTreeMap<NodeId, SessionSequenceNumber>,
 }
 
-impl WorkCounter {
+impl SimulatedWorkCounter {
     /// An entry that isn't in memory counts as one command.
-    pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> StorageWork {
+    pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> StorageWorkKind {
         match job {
             ApplyJob::Apply(ApplyRange { entries: Some(entries), .. }) => {
-                StorageWork::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
+                StorageWorkKind::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
             }
             ApplyJob::Apply(ApplyRange { first, last, .. }) => {
-                StorageWork::Apply(last.index.next().since(*first) as usize)
+                StorageWorkKind::Apply(last.index.next().since(*first) as usize)
             }
-            ApplyJob::Install => StorageWork::Restore,
-            _ => StorageWork::Flush,
+            ApplyJob::Install => StorageWorkKind::Restore,
+            _ => StorageWorkKind::Flush,
         }
     }
 

@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_platform::{DataPath, VolumeSpace, durable_file, open_lock_file, sync_directory};
+use blockraft_platform::{DataPathGuard, VolumeSpace, durable_file, open_lock_file, sync_directory};
 use tokio::sync::oneshot;
 
 use crate::storage::files::{FileStore, TEMPORARY};
@@ -14,7 +14,7 @@ use crate::storage::volume;
 pub(crate) struct StorageDirectory {
     path: PathBuf,
     _lock: File,
-    _data: DataPath,
+    _data: DataPathGuard,
     /// Dropped after the lock.
     _in_use: oneshot::Sender<()>,
 }
@@ -35,7 +35,7 @@ impl StorageDirectory {
         volume::release_reserve_if_full(&path.join(RESERVE));
         // A killed process may have left a rename or a removal that a power cut would still undo.
         sync_directory(&path)?;
-        Ok(Self { _data: DataPath::mark(&path)?, path, _lock: lock, _in_use: in_use })
+        Ok(Self { _data: DataPathGuard::mark(&path)?, path, _lock: lock, _in_use: in_use })
     }
 
     pub(crate) fn log_path(&self) -> PathBuf {
@@ -81,7 +81,7 @@ impl FileStore for StorageDirectory {
 ///
 /// It finds all that this process has open, and the directories of other members, also of stopped ones.
 pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
-    if let Some(data) = DataPath::containing(path)? {
+    if let Some(data) = DataPathGuard::containing(path)? {
         return Ok(Some(data));
     }
     let Some(parent) = path::absolute(path)?.parent().map(Path::canonicalize).transpose()? else { return Ok(None) };

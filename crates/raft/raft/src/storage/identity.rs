@@ -15,14 +15,14 @@ use crate::storage::checked_file::{self, FIRST_FORMAT};
 use crate::storage::files::{FileStore, ROLLED_BACK, SNAPSHOT, if_found, temporary};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Identity {
+pub(crate) struct StoredMemberIdentity {
     pub(crate) node: NodeId,
     pub(crate) incarnation: Incarnation,
     /// The first configuration of the group; `None` until a configuration names this incarnation.
     pub(crate) genesis: Option<Membership>,
 }
 
-impl Identity {
+impl StoredMemberIdentity {
     /// Reads the identity, or stores `new` in an empty storage. Refuses a storage that has lost a part.
     pub(crate) fn open(files: &dyn FileStore, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
         let unreadable = |error| checked_file::unreadable(files, error);

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use crate::storage::backup_file::BackupFile;
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 
 /// Whether a member was started in `directory`, and has never had a group. False if that can't be read. This call
 /// blocks.
@@ -14,8 +14,8 @@ pub fn has_never_joined(directory: &Path) -> bool {
     read_identity(directory).is_ok_and(|identity| identity.genesis.is_none())
 }
 
-fn read_identity(directory: &Path) -> io::Result<Identity> {
+fn read_identity(directory: &Path) -> io::Result<StoredMemberIdentity> {
     let file = File::open(directory.join("identity"))?;
     let length = file.metadata()?.len();
-    Ok(Identity::load(&BackupFile::new(file, length))?.0)
+    Ok(StoredMemberIdentity::load(&BackupFile::new(file, length))?.0)
 }

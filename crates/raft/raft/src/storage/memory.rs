@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_log::{MemoryDisk, MemoryLog};
 use parking_lot::Mutex;
 
-use crate::storage::delays::{DelayFn, StorageWork};
+use crate::storage::delays::{DelayFn, StorageWorkKind};
 use crate::storage::files::FileStore;
 
 /// The storage of one member in memory, for tests. Keep the value to start the member again.
@@ -69,7 +69,7 @@ impl MemoryStorage {
 
     /// From the next start on, the member awaits `delay` before each piece of work, as if a thread did it.
     #[doc(hidden)]
-    pub fn delay_work<F>(&self, delay: impl Fn(StorageWork) -> F + Send + Sync + 'static)
+    pub fn delay_work<F>(&self, delay: impl Fn(StorageWorkKind) -> F + Send + Sync + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
     {

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::error::{Error, ErrorKind};
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::tests::group::{Group, assert_error, pass, soon, until};
 use crate::tests::list::Command;
 
@@ -21,7 +21,7 @@ use crate::tests::list::Command;
 struct Hangs(Arc<Mutex<BTreeSet<(u64, u8)>>>);
 
 impl Hangs {
-    fn begin(&self, id: u64, work: StorageWork) {
+    fn begin(&self, id: u64, work: StorageWorkKind) {
         self.0.lock().insert(Self::key(id, work));
     }
 
@@ -29,12 +29,12 @@ impl Hangs {
         self.0.lock().clear();
     }
 
-    const fn key(id: u64, work: StorageWork) -> (u64, u8) {
+    const fn key(id: u64, work: StorageWorkKind) -> (u64, u8) {
         match work {
-            StorageWork::Apply(_) => (id, 0),
-            StorageWork::Flush => (id, 1),
-            StorageWork::Export => (id, 2),
-            StorageWork::Restore | StorageWork::Store => (id, 3),
+            StorageWorkKind::Apply(_) => (id, 0),
+            StorageWorkKind::Flush => (id, 1),
+            StorageWorkKind::Export => (id, 2),
+            StorageWorkKind::Restore | StorageWorkKind::Store => (id, 3),
         }
     }
 }
@@ -193,7 +193,7 @@ pub(super) async fn a_stopping_leader_avoids_a_voter_that_applies_nothing() {
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn the_log_of_a_stuck_member_keeps_its_limit_while_the_others_serve() {
-    for (role, work) in [(0, APPLY), (1, APPLY), (0, StorageWork::Flush), (1, StorageWork::Flush)] {
+    for (role, work) in [(0, APPLY), (1, APPLY), (0, StorageWorkKind::Flush), (1, StorageWorkKind::Flush)] {
         let (group, hangs) = group(3).await;
         let roles = group.roles();
         hangs.begin(roles[role], work);
@@ -251,7 +251,7 @@ pub(super) async fn a_leader_that_writes_no_snapshot_for_a_new_member_hands_over
         let [leader, follower, _] = group.roles();
         fill(&group, leader, 50).await.unwrap();
         group.host(leader).lock().has_broken_snapshots = !does_hang;
-        hangs.begin(if does_hang { leader } else { 0 }, StorageWork::Export);
+        hangs.begin(if does_hang { leader } else { 0 }, StorageWorkKind::Export);
         group.start(4).await.unwrap();
         group[follower].add_learner(NodeId(4), "host:4").await.unwrap();
         soon(group[4].wait_for(|_| Some(()))).await.unwrap();
@@ -264,7 +264,7 @@ async fn restoring_member() -> (Group, Hangs, [u64; 3]) {
     let (mut group, hangs) = group(3).await;
     let roles @ [leader, absent, _] = group.roles();
     (1..=3).for_each(|id| group.host(id).lock().snapshot_padding = (2 * LIMIT) as usize);
-    hangs.begin(absent, StorageWork::Restore);
+    hangs.begin(absent, StorageWorkKind::Restore);
     group.isolate(absent);
     fill(&group, leader, 150).await.unwrap();
     group.reconnect(absent);
@@ -323,5 +323,5 @@ pub(super) async fn a_snapshot_that_a_shutdown_cancels_leaves_the_stored_one() {
     group.check().await;
 }
 
-const APPLY: StorageWork = StorageWork::Apply(1);
+const APPLY: StorageWorkKind = StorageWorkKind::Apply(1);
 const LIMIT: u64 = 256 << 10;

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 
 use blockraft_log::MemoryDisk;
-use blockraft_platform::{DataPath, is_allocated};
+use blockraft_platform::{DataPathGuard, is_allocated};
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
 use crate::applied::AppliedState;
-use crate::backup::{self, Content};
+use crate::backup::{self, BackupScope};
 use crate::error::ErrorKind;
-use crate::schema::{Schema, TypeCheck};
+use crate::schema::{MemberTypeSchema, TypeCheckMode};
 use crate::storage::checked_file::{CHECKSUM_BYTES, WRITE_BYTES};
 use crate::storage::files::{RECEIVED, TEMPORARY};
 use crate::storage::volume::keep_reserve;
@@ -119,7 +119,7 @@ async fn no_backup_is_written_into_the_data_of_any_member() {
     on_disk(root.join("stopped")).await.shutdown().await;
     fs::create_dir(root.join("raft/inner")).unwrap();
     fs::create_dir(root.join("store")).unwrap();
-    let _store = DataPath::mark(&root.join("store")).unwrap();
+    let _store = DataPathGuard::mark(&root.join("store")).unwrap();
     let paths = ["raft/blocks.redb", "raft/inner/backup", "store/../raft/backup", "stopped/snapshot", "store/x"];
     #[cfg(unix)]
     std::os::unix::fs::symlink("raft", root.join("link")).unwrap();
@@ -145,9 +145,9 @@ fn a_reserve_that_takes_no_space_is_refilled() {
 #[test]
 fn a_backup_without_blocks_differs_from_a_full_one_only_in_its_format_number() {
     let (files, _) = MemoryStorage::new().open();
-    let schema = Schema::new(&Scripted::default(), TypeCheck::On, Vec::new());
+    let schema = MemberTypeSchema::new(&Scripted::default(), TypeCheckMode::On, Vec::new());
     let applied = AppliedState::new(Membership::default());
-    let [full, without_blocks] = [Content::All, Content::WithoutBlocks].map(|content| {
+    let [full, without_blocks] = [BackupScope::All, BackupScope::WithoutBlocks].map(|content| {
         files.remove(RECEIVED).unwrap();
         let append = |bytes: &[u8]| files.append(RECEIVED, bytes);
         backup::encode(&append, content, &applied, 7, Snapshot::of_items([1_u8]), &schema).unwrap();

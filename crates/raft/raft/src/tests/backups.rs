@@ -9,7 +9,7 @@ use blockraft_types::NodeId;
 use tempfile::TempDir;
 
 use crate::error::ErrorKind;
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 use crate::tests::group::{Group, TEST_TIMEOUT, assert_error};
 use crate::tests::list::Command;
 use crate::{App, MemoryStorage, Network, RaftNode, Snapshot, SnapshotReader};
@@ -100,7 +100,7 @@ async fn lost_at_version_two(directory: &TempDir) -> (Group, PathBuf) {
 }
 
 fn has_group(storage: &MemoryStorage) -> bool {
-    Identity::load(storage.open().0.as_ref()).is_ok_and(|(own, _)| own.genesis.is_some())
+    StoredMemberIdentity::load(storage.open().0.as_ref()).is_ok_and(|(own, _)| own.genesis.is_some())
 }
 
 async fn assert_version_one_is_refused(group: &mut Group, path: &Path) {

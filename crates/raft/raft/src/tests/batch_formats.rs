@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_transport::Network;
-use blockraft_types::{BootNonce, LogIndex, NodeId, Sequence};
+use blockraft_types::{BootNonce, LogIndex, NodeId, SessionSequenceNumber};
 use parking_lot::Mutex;
 
 use crate::app::App;
@@ -17,7 +17,7 @@ use crate::tests::group::soon;
 
 #[test]
 fn a_batch_of_format_2_keeps_its_bytes() {
-    let id = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: Sequence(3) };
+    let id = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: SessionSequenceNumber(3) };
     let header = BatchHeader { id, horizon: Some(LogIndex(400)) };
     let body = batch::encode(header, [b"ab".as_slice(), b""].into_iter());
     assert_eq!(format!("{body:x}"), "0202ac0203900302000000616200000000");
@@ -31,7 +31,8 @@ async fn each_command_is_applied_with_the_protocol_of_its_batch_also_in_a_replay
     let (node, events) = start(&storage).await;
     let running = soon(node.caught_up()).await.unwrap();
     for (number, horizon) in [(1, None), (2, None), (3, Some(LogIndex::ZERO)), (4, None), (5, Some(LogIndex::ZERO))] {
-        let id = BatchId { node: NodeId(1), boot: BootNonce(0), sequence: Sequence(100 + u64::from(number)) };
+        let id =
+            BatchId { node: NodeId(1), boot: BootNonce(0), sequence: SessionSequenceNumber(100 + u64::from(number)) };
         let body = batch::encode(BatchHeader { id, horizon }, [[number].as_slice()].into_iter());
         running.driver.propose_in(node.current_term(), body).await.unwrap();
     }

@@ -5,10 +5,10 @@ use std::sync::{Arc, mpsc};
 
 use blockraft_driver::RaftConfig;
 use blockraft_log::MemoryDisk;
-use blockraft_peers::IncomingWork;
+use blockraft_peers::IncomingPeerWork;
 use blockraft_transport::{Incoming, Network};
-use blockraft_types::frames::node::{self, Forward, NodeMessage};
-use blockraft_types::{NodeId, RemoteTicket};
+use blockraft_types::frames::node::{self, ForwardRequest, NodeMessage};
+use blockraft_types::{NodeId, RemoteRequestId};
 use bytes::Bytes;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
@@ -26,12 +26,13 @@ async fn forwards_that_wait_at_the_leader_starve_no_other_request_and_are_awaite
     let running = group[leader].if_running().unwrap();
     let from = group[follower].shared().writes.own;
     let forward = |counter| {
-        let ticket = RemoteTicket { incarnation: from.incarnation, boot: from.boot, counter };
-        let forward = Forward { group: GROUP, ticket, term: running.role().term, commands: Bytes::from_static(b"x") };
+        let ticket = RemoteRequestId { incarnation: from.incarnation, boot: from.boot, counter };
+        let forward =
+            ForwardRequest { group: GROUP, ticket, term: running.role().term, commands: Bytes::from_static(b"x") };
         let frame = node::encode(&NodeMessage::Forward(forward)).unwrap();
         running.requests.take(Incoming::Message { from, frame }, |_, _, _| {})
     };
-    let waiting: Vec<IncomingWork> = (1_000_000..1_010_000).map_while(forward).collect();
+    let waiting: Vec<IncomingPeerWork> = (1_000_000..1_010_000).map_while(forward).collect();
     assert!((1..10_000).contains(&waiting.len()), "the limit is reached");
 
     group[follower].read(|_| ()).await.unwrap();

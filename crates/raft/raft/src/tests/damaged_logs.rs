@@ -6,7 +6,7 @@ use blockraft_driver::RaftConfig;
 use blockraft_log_file::FileLog;
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::tests::group::{Group, TEST_TIMEOUT, pass, until};
 use crate::tests::list::Command;
 
@@ -111,7 +111,7 @@ async fn a_preferred_leader_returns_only_when_its_log_is_intact() {
     let mut group = planned();
     group.priorities.insert(1, 1);
     let storage = group.storages.entry(1).or_default();
-    storage.delay_work(|work| pass(if matches!(work, StorageWork::Flush) { 8_000 } else { 0 }));
+    storage.delay_work(|work| pass(if matches!(work, StorageWorkKind::Flush) { 8_000 } else { 0 }));
     let (mut group, first) = with_absent_member(group).await;
     // The compaction of member 1 takes longer than its probation.
     group.storages[&1].log_disk().damage(first);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use blockraft_driver::StopReason;
-use blockraft_log::{Cause, CompactError, Damage, LogStore, PersistError, ReadError};
+use blockraft_log::{Cause, CompactError, DataDamageError, LogStore, PersistError, ReadError};
 use blockraft_log_file::FileLog;
 use blockraft_log_redb::RedbLog;
 use blockraft_types::{GroupId, LogIndex};
@@ -69,7 +69,7 @@ fn the_reason_of_a_stop_has_the_kind_of_its_cause() {
     for (reason, kind) in [
         (log_failed(full()), ErrorKind::StorageFull),
         (log_failed(io::ErrorKind::PermissionDenied.into()), ErrorKind::Failed),
-        (log_failed(io::Error::other(Damage::from("a checksum"))), ErrorKind::DataLost),
+        (log_failed(io::Error::other(DataDamageError::from("a checksum"))), ErrorKind::DataLost),
         (StopReason::ReadFailed { source: unreadable }, ErrorKind::DataLost),
         (StopReason::CompactFailed { source: uncompacted }, ErrorKind::DataLost),
         (StopReason::MemberUnfit { source: Arc::new(failed("syncing")(full())) }, ErrorKind::StorageFull),

@@ -5,25 +5,27 @@ use core::time::Duration;
 use std::io;
 
 use blockraft_log::LogStore;
-use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
+use blockraft_types::{
+    BootNonce, Incarnation, LogIndex, Membership, MembershipChangeRefusal, NodeId, SessionSequenceNumber, Term,
+};
 
 use crate::admission::backlog::BacklogReport;
 use crate::admission::cost::ApplyCost;
 use crate::app::App;
 use crate::applied::AppliedState;
 use crate::batch::{self, BatchHeader, BatchId};
-use crate::digest::{Digest, DigestProgress};
+use crate::digest::{DigestProgress, SnapshotDigest};
 use crate::error::ErrorKind;
 use crate::external::report::StoreCondition;
 use crate::machine::load;
 use crate::message::{ChunkRequest, InquiryResponse, Message, StatusMessage, TransferFailure};
 use crate::node::RaftNode;
 use crate::schema::items::SNAPSHOT_TYPES;
-use crate::schema::{Schema, TYPES, TypeCheck};
+use crate::schema::{MemberTypeSchema, TYPES, TypeCheckMode};
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::checked_file;
 use crate::storage::files::RECEIVED;
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{COMPACTION, Group, assert_error, pass, soon};
 use crate::tests::list::{Command, List};
@@ -37,13 +39,15 @@ fn all_formats_have_their_golden_bytes() {
     let addresses = [(node, "a:7".to_owned())].into();
     let genesis = Membership { voters, addresses, ..Membership::default() };
     let (files, mut log) = MemoryStorage::new().open();
-    Identity { node, incarnation, genesis: None }.join(genesis.clone(), 1, files.as_ref(), &mut log).unwrap();
+    StoredMemberIdentity { node, incarnation, genesis: None }
+        .join(genesis.clone(), 1, files.as_ref(), &mut log)
+        .unwrap();
     let mut applied = AppliedState::new(genesis.clone());
     assert!(applied.admit(BATCH));
     applied.position.term.0 = 4;
     applied.position.index.0 = 9;
     applied.membership_index.0 = 6;
-    let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
+    let schema = MemberTypeSchema::new(&Older, TypeCheckMode::On, Vec::new());
     schema.write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
     let fetch = ChunkRequest { transfer: 5, offset: 300 };
     let response = |response| Message::Answer { round: 9, answer: response }.encode();
@@ -59,7 +63,7 @@ fn all_formats_have_their_golden_bytes() {
     // Format 2, as 0.5.0 wrote it: the group version, and then the items.
     checked_file::encode(&|bytes| files.append("backup", bytes), 2, &applied, Snapshot::of_items([300_u64, 1, 300]))
         .unwrap();
-    backup::encode(&|bytes| files.append("backup-3", bytes), backup::Content::All, &applied, 300, items(), &schema)
+    backup::encode(&|bytes| files.append("backup-3", bytes), backup::BackupScope::All, &applied, 300, items(), &schema)
         .unwrap();
     let (observed, described) = schema.observe(items());
     observed.write_to(&mut io::sink()).unwrap();
@@ -86,7 +90,7 @@ fn all_formats_have_their_golden_bytes() {
         ("compare", Message::Compare { token: 5 }.encode()),
         ("compared-ready", compared(DigestProgress::Ready)),
         ("compared-hashing", compared(DigestProgress::Hashing)),
-        ("compared-done", compared(DigestProgress::Done(LogIndex(9), Digest { bytes: 300, items: 7 }))),
+        ("compared-done", compared(DigestProgress::Done(LogIndex(9), SnapshotDigest { bytes: 300, items: 7 }))),
         ("compared-failed", compared(DigestProgress::Failed("full".to_owned()))),
         ("repair", Message::Repair { token: 5, request: vec![1, 2] }.encode()),
         ("repairing", Message::Repairing { token: 5 }.encode()),
@@ -94,7 +98,7 @@ fn all_formats_have_their_golden_bytes() {
         ("backup", files.read("backup").unwrap().into()),
         ("set-voters", Message::SetVoters { token: 5, based_on: index, voters }.encode()),
         ("set-voters-begun", voters_set(None)),
-        ("set-voters-outdated", voters_set(Some(ChangeRefusal::Outdated { index }))),
+        ("set-voters-outdated", voters_set(Some(MembershipChangeRefusal::Outdated { index }))),
         ("backup-3", files.read("backup-3").unwrap().into()),
         ("types-file", files.read(TYPES).unwrap().into()),
         ("snapshot-types-file", files.read(SNAPSHOT_TYPES).unwrap().into()),
@@ -141,10 +145,10 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
         let files = MemoryStorage::new().open().0;
         let mut applied = AppliedState::new(Membership::default());
         applied.position.term = Term(term);
-        let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
+        let schema = MemberTypeSchema::new(&Older, TypeCheckMode::On, Vec::new());
         backup::encode(
             &|bytes| files.append(RECEIVED, bytes),
-            backup::Content::All,
+            backup::BackupScope::All,
             &applied,
             0,
             Snapshot::of_items([1]),
@@ -209,5 +213,5 @@ async fn a_program_that_cannot_read_a_command_or_a_snapshot_stops_and_harms_noth
     }
 }
 
-const BATCH: BatchId = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: Sequence(3) };
+const BATCH: BatchId = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: SessionSequenceNumber(3) };
 const COMMANDS: [&[u8]; 2] = [b"ab", b""];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::{Binding, SendError, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -89,14 +89,14 @@ async fn start_tapped(group: &mut Group, id: u64, taps: &Taps) {
     let taps = Arc::clone(taps);
     let open = move |binding: Binding| async move {
         let inner = Link::new(network.open(binding).await?, traffic);
-        let tap = Arc::new(Hooked(Tap { inner, forward: Mutex::default() }));
+        let tap = Arc::new(HookedTransport(Tap { inner, forward: Mutex::default() }));
         taps.lock().insert(id, Arc::clone(&tap));
         Ok(tap)
     };
     group.start_with(id, |builder| builder.transport(open)).await.unwrap();
 }
 
-type Taps = Arc<Mutex<BTreeMap<u64, Arc<Hooked<Tap>>>>>;
+type Taps = Arc<Mutex<BTreeMap<u64, Arc<HookedTransport<Tap>>>>>;
 
 /// Records the parts of a member's forwards.
 #[derive(Debug)]
@@ -105,7 +105,7 @@ struct Tap {
     forward: Mutex<Vec<Bytes>>,
 }
 
-impl Hooks for Tap {
+impl TransportHooks for Tap {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
-use blockraft_transport::{Binding, Bulk, ConnectFailure, PeerAddress, Probe, SendError, Transport};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
+use blockraft_transport::{Binding, Bulk, ConnectFailure, PeerAddress, PeerProbeOutcome, SendError, Transport};
 use blockraft_types::NodeId;
 use blockraft_types::frames::node::{self, NodeMessage};
 use bytes::Bytes;
@@ -44,7 +44,7 @@ pub(super) struct Traffic {
     /// The members whose address a transport was given.
     pub(super) dialled: BTreeSet<NodeId>,
     /// Who responds at an address. A probe of any other address tells nothing.
-    pub(super) probes: BTreeMap<&'static str, Probe>,
+    pub(super) probes: BTreeMap<&'static str, PeerProbeOutcome>,
     /// Why no member can be connected, if it isn't.
     pub(super) connect_failure: Option<ConnectFailure>,
     /// The newest process of each member.
@@ -52,7 +52,7 @@ pub(super) struct Traffic {
 }
 
 impl Link {
-    pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<Hooked<Self>> {
+    pub(super) fn new(inner: Arc<dyn Transport>, traffic: Arc<Mutex<Traffic>>) -> Arc<HookedTransport<Self>> {
         let (under_way, mut frames) = mpsc::unbounded_channel();
         let sender = Arc::clone(&inner);
         tokio::spawn(async move {
@@ -61,11 +61,11 @@ impl Link {
                 let _lost = sender.send(to, frame);
             }
         });
-        Arc::new(Hooked(Self { inner, traffic, under_way }))
+        Arc::new(HookedTransport(Self { inner, traffic, under_way }))
     }
 }
 
-impl Hooks for Link {
+impl TransportHooks for Link {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }
@@ -112,8 +112,8 @@ impl Hooks for Link {
         self.traffic.lock().connect_failure.clone().or_else(|| self.inner.connect_error(peer))
     }
 
-    async fn probe(&self, address: &PeerAddress) -> Probe {
-        self.traffic.lock().probes.get(address.as_str()).cloned().unwrap_or(Probe::Unsupported)
+    async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
+        self.traffic.lock().probes.get(address.as_str()).cloned().unwrap_or(PeerProbeOutcome::Unsupported)
     }
 
     fn exchanges_versions(&self) -> bool {

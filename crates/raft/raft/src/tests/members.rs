@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_transport::{ConnectFailure, Probe};
+use blockraft_transport::{ConnectFailure, PeerProbeOutcome};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::error::ErrorKind;
@@ -126,8 +126,8 @@ async fn a_group_outlives_all_its_initial_members() {
 }
 
 /// What a probe finds at the address of the running member `id`.
-fn reached(group: &Group, id: u64) -> Probe {
-    Probe::Reached { node: NodeId(id), incarnation: group[id].shared().writes.own.incarnation }
+fn reached(group: &Group, id: u64) -> PeerProbeOutcome {
+    PeerProbeOutcome::Reached { node: NodeId(id), incarnation: group[id].shared().writes.own.incarnation }
 }
 
 fn no_route() -> ConnectFailure {
@@ -137,11 +137,11 @@ fn no_route() -> ConnectFailure {
 #[tokio::test(start_paused = true)]
 async fn a_running_member_gets_a_new_address_only_if_it_responds_there() {
     let group = Group::of(3).await;
-    let newcomer = Probe::Reached { node: NodeId(3), incarnation: Incarnation::from_bytes([9; 16]) };
+    let newcomer = PeerProbeOutcome::Reached { node: NodeId(3), incarnation: Incarnation::from_bytes([9; 16]) };
     for (probe, kind, words) in [
         (newcomer, ErrorKind::Invalid, "not that member's data: start a new member on an empty storage as 4"),
         (reached(&group, 2), ErrorKind::Invalid, "member 2 responds at new:3"),
-        (Probe::Failed(no_route()), ErrorKind::Unavailable, "can't be reached at new:3 (no route)"),
+        (PeerProbeOutcome::Failed(no_route()), ErrorKind::Unavailable, "can't be reached at new:3 (no route)"),
     ] {
         group.traffic.lock().probes.insert("new:3", probe);
         for caller in [1, 3] {
@@ -175,7 +175,7 @@ async fn a_call_that_reaches_nobody_names_the_cause() {
     let mut group = Group::of(3).await;
     group.crash(3).await;
     group.traffic.lock().connect_failure = Some(no_route());
-    group.traffic.lock().probes.insert("new:3", Probe::Failed(no_route()));
+    group.traffic.lock().probes.insert("new:3", PeerProbeOutcome::Failed(no_route()));
     for id in [3, 4] {
         let error = group[1].add_member(NodeId(id), format!("new:{id}")).await.unwrap_err();
         assert_error(&error, ErrorKind::Unavailable, "(no route): start it");

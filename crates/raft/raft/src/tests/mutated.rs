@@ -13,11 +13,11 @@ use crate::machine::load;
 use crate::message::Message;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
-use crate::schema::{Schema, TypeCheck};
+use crate::schema::{MemberTypeSchema, TypeCheckMode};
 use crate::snapshot::SnapshotReader;
 use crate::storage::checked_file;
 use crate::storage::files::{RECEIVED, SNAPSHOT};
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::list::{Command, List};
 use crate::{backup, batch, member_list};
@@ -101,7 +101,7 @@ fn mutated_backups_start_in_a_later_term() {
 #[test]
 fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
     let (files, log) = MemoryStorage::new().open();
-    let schema = Schema::new(&List::default(), TypeCheck::On, Vec::new());
+    let schema = MemberTypeSchema::new(&List::default(), TypeCheckMode::On, Vec::new());
     let samples = ["snapshot", "identity"].map(golden);
     check_parser(&samples.each_ref().map(|file| &file[..file.len() - 16]), |covered| {
         files.replace(SNAPSHOT, &[covered, &xxh3_128(covered).to_le_bytes()].concat()).unwrap();
@@ -109,7 +109,7 @@ fn mutated_snapshot_and_identity_files_load_no_more_than_they_hold() {
         let mut list = List::default();
         let is_snapshot = load(&mut list, files.as_ref(), &schema, &*log.reader()).is_ok();
         assert!(5 * list.numbers.len() <= covered.len(), "an item has a length of four bytes, and a value");
-        is_snapshot || checked_file::open::<Identity>(files.as_ref(), SNAPSHOT).is_ok()
+        is_snapshot || checked_file::open::<StoredMemberIdentity>(files.as_ref(), SNAPSHOT).is_ok()
     });
 }
 

@@ -12,11 +12,11 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::batch::EncodedCall;
+use crate::batch::EncodedCallCommands;
 use crate::error::ErrorKind;
 use crate::node::RaftNode;
-use crate::observer::Measurement;
-use crate::storage::delays::StorageWork;
+use crate::observer::MemberMeasurement;
+use crate::storage::delays::StorageWorkKind;
 use crate::tests::group::{Group, assert_error, pass};
 use crate::tests::list::{Command, List};
 use crate::writes::WriteQueue;
@@ -26,7 +26,8 @@ async fn group(fixed: Duration, each: Duration) -> Group {
     let mut group = Group::planned(3);
     group.config = RaftConfig::default();
     for id in 1..=3 {
-        let time = move |work| if let StorageWork::Apply(count) = work { fixed + each * count as u32 } else { fixed };
+        let time =
+            move |work| if let StorageWorkKind::Apply(count) = work { fixed + each * count as u32 } else { fixed };
         group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
     }
     group.started().await
@@ -86,7 +87,7 @@ pub(super) async fn a_batch_keeps_its_slot_until_its_outcome_is_known() {
     let request_timeout = Duration::from_secs(10);
     let writes = WriteQueue::<()>::new(own, request_timeout);
     let deadline = Instant::now() + request_timeout;
-    let mut call = Box::pin(writes.write(EncodedCall::new(), deadline));
+    let mut call = Box::pin(writes.write(EncodedCallCommands::new(), deadline));
     assert!(timeout(COST, &mut call).await.is_err());
     let mut batch = writes.begin(Instant::now(), None).unwrap();
 
@@ -117,7 +118,7 @@ pub(super) async fn a_burst_of_costly_commands_after_cheap_ones_causes_no_outage
         for id in 1..=3 {
             let cost = Arc::clone(&cost);
             let time = move |work| {
-                if let StorageWork::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO }
+                if let StorageWorkKind::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO }
             };
             group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
         }
@@ -152,8 +153,8 @@ async fn the_backlog_is_reported_and_an_idle_group_forgets_it() {
     let group = group(Duration::ZERO, COST).await;
     let backlogs = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&backlogs);
-    let observer = move |measurement: Measurement<'_>| {
-        if let Measurement::Status(status) = measurement {
+    let observer = move |measurement: MemberMeasurement<'_>| {
+        if let MemberMeasurement::Status(status) = measurement {
             seen.lock().push(status.apply_backlog);
         }
     };

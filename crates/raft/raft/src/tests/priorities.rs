@@ -7,7 +7,7 @@ use blockraft_types::NodeId;
 use tokio::time::Instant;
 
 use crate::error::ErrorKind;
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::tests::group::{Group, pass, until};
 use crate::tests::list::Command;
 
@@ -104,7 +104,7 @@ async fn a_member_whose_link_flaps_is_passed_over() {
 async fn a_member_with_a_slow_state_machine_is_passed_over() {
     let mut group = group(&[0, 1, 2]).await;
     group.crash(3).await;
-    group.storages[&3].delay_work(|work| pass(if matches!(work, StorageWork::Apply(_)) { 2_000 } else { 0 }));
+    group.storages[&3].delay_work(|work| pass(if matches!(work, StorageWorkKind::Apply(_)) { 2_000 } else { 0 }));
     group.start(3).await.unwrap();
     let writer = group.keep_writing(1, Duration::from_millis(100));
     assert_eq!(terms(&mut group, async |_| pass(20_000).await).await, 1);

@@ -8,9 +8,9 @@ use crate::builder::Builder;
 use crate::error::ErrorKind;
 use crate::message::Message;
 use crate::schema::members::MEMBER_TYPES;
-use crate::schema::{Schema, TypeCheck};
+use crate::schema::{MemberTypeSchema, TypeCheckMode};
 use crate::storage::checked_file;
-use crate::storage::identity::Identity;
+use crate::storage::identity::StoredMemberIdentity;
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{COMPACTION, Group, MANY, assert_error, pass, until};
 use crate::tests::list::{Command, List};
@@ -106,7 +106,7 @@ async fn the_protocol_rises_with_the_last_learner_and_then_stays() {
         group.crash(id).await;
         // Release 0.7.0 opens the file like this.
         let files = group.storages[&id].open().0;
-        let refusal = checked_file::open::<Identity>(files.as_ref(), "identity").map(drop).unwrap_err();
+        let refusal = checked_file::open::<StoredMemberIdentity>(files.as_ref(), "identity").map(drop).unwrap_err();
         assert!(refusal.to_string().contains("newer format"), "{refusal}");
     }
     let refusal = group.start_with(1, Builder::with_protocol_1).await.unwrap_err();
@@ -138,7 +138,7 @@ async fn a_member_that_is_downgraded_before_it_has_stored_the_protocol_gets_no_s
     group.crash(3).await;
     let files = group.storages[&3].open().0;
     let mut log = MemoryStorage::new().open().1;
-    let mut identity = Identity::load(files.as_ref()).unwrap().0;
+    let mut identity = StoredMemberIdentity::load(files.as_ref()).unwrap().0;
     identity.join(identity.genesis.clone().unwrap(), 1, files.as_ref(), &mut log).unwrap();
     pass(5_000).await;
     group.write(1, MANY).await;
@@ -175,12 +175,14 @@ async fn a_restored_or_recovered_member_reaches_its_own_versions() {
 #[test]
 fn the_formats_of_protocol_2_have_their_golden_bytes() {
     let (files, mut log) = MemoryStorage::new().open();
-    let mut identity = Identity { node: NodeId(2), incarnation: Incarnation::from_bytes([7; 16]), genesis: None };
+    let mut identity =
+        StoredMemberIdentity { node: NodeId(2), incarnation: Incarnation::from_bytes([7; 16]), genesis: None };
     identity.join(Membership::default(), 2, files.as_ref(), &mut log).unwrap();
-    let schema = Schema::new(&List::default(), TypeCheck::On, Vec::new());
-    let commands = Schema::new(&Program::<Option<u8>>::default(), TypeCheck::On, Vec::new()).command_shapes();
+    let schema = MemberTypeSchema::new(&List::default(), TypeCheckMode::On, Vec::new());
+    let commands =
+        MemberTypeSchema::new(&Program::<Option<u8>>::default(), TypeCheckMode::On, Vec::new()).command_shapes();
     schema.members.presume(commands.clone());
-    let other = Schema::new(&Program::<bool>::default(), TypeCheck::On, Vec::new());
+    let other = MemberTypeSchema::new(&Program::<bool>::default(), TypeCheckMode::On, Vec::new());
     schema.check_peer(&other.types(), NodeId(3)).unwrap_err();
     schema.record(files.as_ref());
     let announcement = VersionAnnouncement {
@@ -198,7 +200,7 @@ fn the_formats_of_protocol_2_have_their_golden_bytes() {
 #[test]
 fn mutated_announcements_round_trip() {
     let version = Version { app: 300, protocol: 2 };
-    let commands = Schema::new(&List::default(), TypeCheck::On, Vec::new()).command_shapes();
+    let commands = MemberTypeSchema::new(&List::default(), TypeCheckMode::On, Vec::new()).command_shapes();
     blockraft_test_inputs::check_parser(
         &[VersionAnnouncement { own: version, group: version, commands }.encode()],
         |body| {

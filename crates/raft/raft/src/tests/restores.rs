@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use crate::applied::AppliedState;
-use crate::backup::{self, Imported};
+use crate::backup::{self, VerifiedBackup};
 use crate::error::{Error, ErrorKind};
-use crate::schema::{Schema, TypeCheck};
+use crate::schema::{MemberTypeSchema, TypeCheckMode};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, RESTORING, temporary};
@@ -100,7 +100,7 @@ fn backup_of(state: &[u8]) -> Vec<u8> {
     let snapshot = Snapshot::of_bytes(move |out| out.write_all(&state));
     backup::encode(
         &|bytes| io::Write::write_all(&mut *file.lock(), bytes),
-        backup::Content::All,
+        backup::BackupScope::All,
         &applied,
         0,
         snapshot,
@@ -110,16 +110,16 @@ fn backup_of(state: &[u8]) -> Vec<u8> {
     file.into_inner()
 }
 
-fn schema() -> Schema {
-    Schema::new(&List::default(), TypeCheck::On, Vec::new())
+fn schema() -> MemberTypeSchema {
+    MemberTypeSchema::new(&List::default(), TypeCheckMode::On, Vec::new())
 }
 
-fn import(path: &Path, files: &Arc<dyn FileStore>) -> Imported {
+fn import(path: &Path, files: &Arc<dyn FileStore>) -> VerifiedBackup {
     backup::import(path, files, 0, &schema()).unwrap()
 }
 
 /// Returns the state in the new group's snapshot.
-fn adopt(imported: Imported, files: &Arc<dyn FileStore>) -> Result<Vec<u8>, Error> {
+fn adopt(imported: VerifiedBackup, files: &Arc<dyn FileStore>) -> Result<Vec<u8>, Error> {
     backup::adopt(imported, files, Membership::default())?;
     checked_file::verify(files.as_ref(), RESTORING).unwrap();
     let mut state = Vec::new();

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::{Binding, SendError, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use bytes::Bytes;
@@ -216,7 +216,7 @@ enum Queue {
 }
 
 impl Paced {
-    fn new(inner: Arc<dyn Transport>, mbit: usize, kind: Queue) -> Arc<Hooked<Self>> {
+    fn new(inner: Arc<dyn Transport>, mbit: usize, kind: Queue) -> Arc<HookedTransport<Self>> {
         let queues = [1, 2, 3].map(NodeId).map(|to| {
             let (queue, mut frames) = mpsc::unbounded_channel::<Queued>();
             let inner = Arc::clone(&inner);
@@ -230,7 +230,7 @@ impl Paced {
             });
             (to, (queue, Arc::new(Semaphore::new(8 << 20))))
         });
-        Arc::new(Hooked(Self { inner, kind, queues: queues.into(), joined: Mutex::default() }))
+        Arc::new(HookedTransport(Self { inner, kind, queues: queues.into(), joined: Mutex::default() }))
     }
 
     /// The frame to queue; `None` while a frame that is being joined lacks parts.
@@ -248,7 +248,7 @@ impl Paced {
     }
 }
 
-impl Hooks for Paced {
+impl TransportHooks for Paced {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

@@ -19,16 +19,16 @@ use crate::external::lookup::snapshot_for;
 use crate::external::store::SnapshotPurpose;
 use crate::message::{ChunkRequest, Message};
 use crate::running_member::RunningMember;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::schema::notes::SnapshotTypes;
 use crate::storage::checked_file;
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::storage::files::{FileStore, temporary, with_files};
 
 pub(crate) struct SnapshotExport<A: App> {
     pub(crate) running: Arc<RunningMember<A>>,
     pub(crate) files: Arc<dyn FileStore>,
-    pub(crate) schema: Arc<Schema>,
+    pub(crate) schema: Arc<MemberTypeSchema>,
     pub(crate) peer: NodeId,
     pub(crate) accepts_list: bool,
     /// The peer's newest request. The peer repeats it while waiting.
@@ -40,7 +40,7 @@ impl<A: App> SnapshotExport<A> {
     pub(crate) async fn run(mut self) {
         let running = Arc::clone(&self.running);
         let peer = self.peer;
-        let progress = Arc::<ExportProgress>::default();
+        let progress = Arc::<SnapshotExportProgress>::default();
         let served = tokio::select! {
             biased;
             served = self.serve(&progress) => served,
@@ -61,7 +61,7 @@ impl<A: App> SnapshotExport<A> {
         }
     }
 
-    async fn serve(&mut self, progress: &Arc<ExportProgress>) -> io::Result<()> {
+    async fn serve(&mut self, progress: &Arc<SnapshotExportProgress>) -> io::Result<()> {
         let first = *self.requests.borrow();
         if first.offset != 0 {
             self.send(first, 0, Vec::new()).await;
@@ -107,7 +107,7 @@ impl<A: App> SnapshotExport<A> {
     async fn write(
         &mut self,
         first: ChunkRequest,
-        progress: &Arc<ExportProgress>,
+        progress: &Arc<SnapshotExportProgress>,
     ) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
         let state = Arc::clone(&self.running.state);
@@ -132,7 +132,7 @@ impl<A: App> SnapshotExport<A> {
         let files = Arc::clone(&self.files);
         let mut written = pin!(async {
             if let Some(delays) = files.delays() {
-                delays.wait(StorageWork::Export).await;
+                delays.wait(StorageWorkKind::Export).await;
             }
             let written = with_files(&files, write).await;
             progress.is_written.store(true, Ordering::Relaxed);
@@ -182,7 +182,7 @@ async fn until_unwanted(requests: &mut watch::Receiver<ChunkRequest>, fetch: Chu
 
 /// The progress that the writer of a snapshot shares with [`supervise`].
 #[derive(Default)]
-struct ExportProgress {
+struct SnapshotExportProgress {
     bytes: AtomicU64,
     is_written: AtomicBool,
     /// Whether the log has had to drop entries that follow the snapshot.
@@ -191,7 +191,7 @@ struct ExportProgress {
 
 /// Raises the log's limit as the snapshot grows, and abandons the transfer before the retained log makes writes wait.
 /// Also reports a snapshot that has stopped growing, so that another member takes over.
-async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &ExportProgress) -> Infallible {
+async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &SnapshotExportProgress) -> Infallible {
     let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));
     let transfers = &running.transfers;
     let first = applied_bytes();

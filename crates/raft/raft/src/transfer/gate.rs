@@ -4,9 +4,10 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_driver::internal::LagLimit;
+use blockraft_driver::internal::LeaderLagLimit;
 use blockraft_driver::{
-    Admission, AppendGate, GateChanges, LogEvent, ProposalTicket, Snapshot, SnapshotOffer, SnapshotSupport,
+    AppendGate, AppendGateUpdates, LogEvent, ProposalAdmissionDecision, ProposalTicket, Snapshot, SnapshotOffer,
+    SnapshotSupport,
 };
 use blockraft_types::{Entry, LogIndex, NodeId};
 use bytes::Bytes;
@@ -14,11 +15,11 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use crate::lag::LagRule;
-use crate::log_limit::LogLimit;
+use crate::lag::LeaderApplyLagLimit;
+use crate::log_limit::LogSizeLimit;
 
 #[derive(Debug)]
-pub(crate) struct TransferState {
+pub(crate) struct SnapshotTransferState {
     /// The leader's offer, until the end of the import.
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
     /// Notified when the received snapshot is installed or not needed.
@@ -27,38 +28,42 @@ pub(crate) struct TransferState {
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
     /// The last entry of the newest snapshot that a caller asked for.
     pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
-    pub(crate) log_limit: Arc<LogLimit>,
+    pub(crate) log_limit: Arc<LogSizeLimit>,
     /// When a snapshot for another member last failed or stalled here, unless one has succeeded since.
     pub(crate) export_failure: Mutex<Option<Instant>>,
 }
 
-impl TransferState {
-    pub(crate) fn new(log_limit: Arc<LogLimit>) -> Self {
+impl SnapshotTransferState {
+    pub(crate) fn new(log_limit: Arc<LogSizeLimit>) -> Self {
         let (offer, offer_decided, holds, compaction_wanted, export_failure) = Default::default();
         Self { offer, offer_decided, holds, compaction_wanted, log_limit, export_failure }
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct TransferGate(pub(crate) Arc<TransferState>, pub(crate) NodeId, pub(crate) LagRule);
+pub(crate) struct SnapshotTransferGate(
+    pub(crate) Arc<SnapshotTransferState>,
+    pub(crate) NodeId,
+    pub(crate) LeaderApplyLagLimit,
+);
 
-impl AppendGate for TransferGate {
+impl AppendGate for SnapshotTransferGate {
     type Event = Box<Snapshot>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
         entries.len()
     }
 
-    fn admit_proposal(&mut self, _: ProposalTicket, _: &Bytes) -> Admission {
-        Admission::Enter
+    fn admit_proposal(&mut self, _: ProposalTicket, _: &Bytes) -> ProposalAdmissionDecision {
+        ProposalAdmissionDecision::Enter
     }
 
-    fn handle(&mut self, received: Box<Snapshot>) -> GateChanges {
-        GateChanges { snapshot: Some(*received), ..GateChanges::default() }
+    fn handle(&mut self, received: Box<Snapshot>) -> AppendGateUpdates {
+        AppendGateUpdates { snapshot: Some(*received), ..AppendGateUpdates::default() }
     }
 
-    fn tick(&mut self) -> GateChanges {
-        GateChanges::default()
+    fn tick(&mut self) -> AppendGateUpdates {
+        AppendGateUpdates::default()
     }
 
     fn observe(&mut self, event: LogEvent<'_>) {
@@ -93,7 +98,7 @@ impl AppendGate for TransferGate {
         Some(self.0.log_limit.bytes())
     }
 
-    fn lag_limit(&self) -> LagLimit {
+    fn lag_limit(&self) -> LeaderLagLimit {
         self.2.limit()
     }
 

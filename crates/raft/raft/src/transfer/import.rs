@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_core::LogPoint;
+use blockraft_core::PositionWithDigest;
 use blockraft_driver::{Snapshot, SnapshotOffer};
 use blockraft_types::{NodeId, Position};
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::applied::AppliedState;
 use crate::message::{ChunkRequest, Message};
 use crate::running_member::RunningMember;
-use crate::schema::Schema;
+use crate::schema::MemberTypeSchema;
 use crate::schema::items::checksum;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, RECEIVED, with_files};
@@ -24,7 +24,7 @@ use crate::storage::files::{FileStore, RECEIVED, with_files};
 pub(crate) struct SnapshotImport<A: App> {
     pub(crate) running: Arc<RunningMember<A>>,
     pub(crate) files: Arc<dyn FileStore>,
-    pub(crate) schema: Arc<Schema>,
+    pub(crate) schema: Arc<MemberTypeSchema>,
     pub(crate) chunks: mpsc::Receiver<SnapshotChunk>,
 }
 
@@ -144,7 +144,7 @@ impl<A: App> SnapshotImport<A> {
     }
 
     async fn install(&self, AppliedState { position, chain, membership, membership_index, .. }: AppliedState) {
-        let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index };
+        let snapshot = Snapshot { point: PositionWithDigest { position, chain }, membership, membership_index };
         if self.running.driver.gate(Box::new(snapshot)).is_ok() {
             self.running.transfers.offer_decided.notified().await;
         }

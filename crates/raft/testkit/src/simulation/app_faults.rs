@@ -3,41 +3,41 @@
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
-use blockraft_raft::internal::StorageWork;
+use blockraft_raft::internal::StorageWorkKind;
 use blockraft_raft::{Error, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::placeholder;
 use crate::simulation::checked_app::{AppFault, SimulatedNode};
 use crate::simulation::clients::{read, write, write_padded};
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::maintenance::transfer;
-use crate::simulation::run_state::RunState;
+use crate::simulation::run_state::SimulationRunState;
 
 impl AppFault {
-    fn draw(run_state: &RunState) -> Self {
+    fn draw(run_state: &SimulationRunState) -> Self {
         let all =
             [Self::SlowApply, Self::HangingApply, Self::HangingSnapshot, Self::HangingRestore, Self::FailingSnapshot];
         all[run_state.draw(0..5) as usize]
     }
 
-    const fn blocks(self, work: StorageWork) -> bool {
+    const fn blocks(self, work: StorageWorkKind) -> bool {
         matches!(
             (self, work),
-            (Self::HangingApply, StorageWork::Apply(_))
-                | (Self::HangingSnapshot, StorageWork::Flush | StorageWork::Export)
-                | (Self::HangingRestore, StorageWork::Restore)
+            (Self::HangingApply, StorageWorkKind::Apply(_))
+                | (Self::HangingSnapshot, StorageWorkKind::Flush | StorageWorkKind::Export)
+                | (Self::HangingRestore, StorageWorkKind::Restore)
         )
     }
 }
 
 /// Waits for as long as `work` takes at the member `id`.
-pub(crate) async fn delay(run_state: Weak<RunState>, id: NodeId, work: StorageWork) {
+pub(crate) async fn delay(run_state: Weak<SimulationRunState>, id: NodeId, work: StorageWorkKind) {
     let Some(run_state) = run_state.upgrade() else { return };
     let began = Instant::now();
     let app_fault = || run_state.checker.app_faults.lock().get(&id).copied();
     let slow_time =
-        if let StorageWork::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
+        if let StorageWorkKind::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
     if run_state.one_in(4) {
         run_state.wait(1..4).await;
     }
@@ -47,7 +47,7 @@ pub(crate) async fn delay(run_state: Weak<RunState>, id: NodeId, work: StorageWo
 }
 
 /// Injects a brief application fault into `victim`, among the other faults.
-pub(crate) async fn inject_brief_app_fault(run_state: Arc<RunState>, victim: NodeId) {
+pub(crate) async fn inject_brief_app_fault(run_state: Arc<SimulationRunState>, victim: NodeId) {
     begin(&run_state, victim);
     run_state.outage().await;
     run_state.checker.app_faults.lock().remove(&victim);
@@ -55,7 +55,7 @@ pub(crate) async fn inject_brief_app_fault(run_state: Arc<RunState>, victim: Nod
 
 /// Injects an application fault into one of three or more healthy voters, under enough writes to fill the logs several
 /// times.
-pub(crate) async fn inject_app_fault(run_state: &RunState) -> Result<(), Violation> {
+pub(crate) async fn inject_app_fault(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     let victim = run_state.pick(run_state.members.lock().iter().copied()).filter(|_| run_state.one_in(3));
     let victim = victim.or_else(|| run_state.members.lock().iter().copied().find(|id| run_state.leads(*id)));
     let Some((victim, victim_node)) = victim.and_then(|id| Some((id, run_state.node(id)?))) else { return Ok(()) };
@@ -89,7 +89,7 @@ pub(crate) async fn inject_app_fault(run_state: &RunState) -> Result<(), Violati
     recovered.await.map_err(|error| broken(format!("it doesn't recover: {error:?}")))
 }
 
-fn begin(run_state: &RunState, victim: NodeId) -> AppFault {
+fn begin(run_state: &SimulationRunState, victim: NodeId) -> AppFault {
     let app_fault = AppFault::draw(run_state);
     run_state.checker.app_faults.lock().insert(victim, app_fault);
     run_state.report().strained_members += 1;
@@ -97,7 +97,11 @@ fn begin(run_state: &RunState, victim: NodeId) -> AppFault {
 }
 
 /// Writes at the `others`, and watches the length of every log.
-async fn keep_writing(run_state: &RunState, victim: NodeId, others: &[(NodeId, SimulatedNode)]) -> Result<(), String> {
+async fn keep_writing(
+    run_state: &SimulationRunState,
+    victim: NodeId,
+    others: &[(NodeId, SimulatedNode)],
+) -> Result<(), String> {
     let first = others[0].1.last_entry().unwrap_or_default().index;
     let began = Instant::now();
     let mut served = Instant::now();

@@ -11,16 +11,16 @@ use rand::rngs::StdRng;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::ledger::CommandLedger;
-use crate::simulation::model::{AppInstance, Model, Reply, write_snapshot};
+use crate::simulation::model::{AppInstance, AppUnderTest, Reply, write_snapshot};
 use crate::simulation::report::Report;
 
 pub(crate) type SimulatedNode = RaftNode<Deduplicated<CheckedApp>>;
 
 /// Checks the invariants of a run. It is shared by the run's `CheckedApp`s and clients.
-pub(crate) struct Checker {
-    pub(crate) model: Arc<Model>,
+pub(crate) struct InvariantChecker {
+    pub(crate) model: Arc<AppUnderTest>,
     pub(crate) ledger: Mutex<CommandLedger>,
     /// The first reply to each command, in their order.
     pub(crate) replies: Mutex<Vec<Reply>>,
@@ -29,17 +29,17 @@ pub(crate) struct Checker {
     pub(crate) snapshots: Mutex<SnapshotRecords>,
     pub(crate) app_faults: Mutex<BTreeMap<NodeId, AppFault>>,
     pub(crate) report: Mutex<Report>,
-    pub(crate) violations: mpsc::Sender<Violation>,
+    pub(crate) violations: mpsc::Sender<InvariantViolation>,
 }
 
-impl Checker {
+impl InvariantChecker {
     /// Ends the run with `violation`.
-    pub(crate) fn fail(&self, violation: Violation) {
+    pub(crate) fn fail(&self, violation: InvariantViolation) {
         let _only_the_first_counts = self.violations.try_send(violation);
     }
 
     /// Runs `work` unless an invariant is violated already. An error or a panic ends the run.
-    pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, Violation>) -> Option<T> {
+    pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, InvariantViolation>) -> Option<T> {
         if self.violations.capacity() == 0 {
             return None;
         }
@@ -47,7 +47,7 @@ impl Checker {
     }
 
     /// Generates a command for the newest state of any member. Returns its ticket and its version.
-    pub(crate) fn generate(&self, rng: &mut StdRng) -> Result<(usize, u32), Violation> {
+    pub(crate) fn generate(&self, rng: &mut StdRng) -> Result<(usize, u32), InvariantViolation> {
         let mut slot = self.latest.lock();
         let count = self.replies.lock().len();
         let latest = slot.take().map_or_else(|| self.model.create(), Ok)?;
@@ -57,7 +57,12 @@ impl Checker {
         Ok((self.ledger.lock().submit(command), version))
     }
 
-    pub(crate) fn step(&self, replica: &mut AppInstance, count: usize, invariant: Invariant) -> Result<(), Violation> {
+    pub(crate) fn step(
+        &self,
+        replica: &mut AppInstance,
+        count: usize,
+        invariant: Invariant,
+    ) -> Result<(), InvariantViolation> {
         self.apply(replica, count..=count, invariant)?;
         replica.commit(count)
     }
@@ -69,7 +74,7 @@ impl Checker {
         replica: &mut AppInstance,
         batch: RangeInclusive<usize>,
         invariant: Invariant,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), InvariantViolation> {
         let commands = Vec::from_iter(batch.clone().map(|count| self.ledger.lock().command(count)));
         for (count, reply) in batch.zip(replica.app.execute(&commands)?) {
             let mut replies = self.replies.lock();
@@ -84,7 +89,7 @@ impl Checker {
         Ok(())
     }
 
-    fn replay(&self, count: usize) -> Result<AppInstance, Violation> {
+    fn replay(&self, count: usize) -> Result<AppInstance, InvariantViolation> {
         let mut replica = self.model.create()?;
         (1..=count).try_for_each(|count| self.step(&mut replica, count, Invariant::Deterministic))?;
         Ok(replica)
@@ -137,7 +142,7 @@ pub(crate) struct PersistedState {
 
 pub(crate) struct CheckedApp {
     node: NodeId,
-    checker: Arc<Checker>,
+    checker: Arc<InvariantChecker>,
     persisted: Arc<Mutex<PersistedState>>,
     replica: AppInstance,
     twin: AppInstance,
@@ -152,9 +157,9 @@ pub(crate) struct CheckedApp {
 impl CheckedApp {
     pub(crate) fn new(
         node: NodeId,
-        checker: Arc<Checker>,
+        checker: Arc<InvariantChecker>,
         persisted: Arc<Mutex<PersistedState>>,
-    ) -> Result<Self, Violation> {
+    ) -> Result<Self, InvariantViolation> {
         persisted.lock().is_loaded = false;
         let DatabaseContents { count, requests, .. } = persisted.lock().committed.clone();
         let replica = checker.replay(count)?;
@@ -176,8 +181,8 @@ impl CheckedApp {
     fn change(
         &mut self,
         what: &str,
-        change_twin: impl FnOnce(&mut Self) -> Result<(), Violation>,
-        change_replica: impl FnOnce(&mut Self) -> Result<(), Violation>,
+        change_twin: impl FnOnce(&mut Self) -> Result<(), InvariantViolation>,
+        change_replica: impl FnOnce(&mut Self) -> Result<(), InvariantViolation>,
     ) {
         Arc::clone(&self.checker).check(|| {
             change_twin(self)?;
@@ -193,8 +198,8 @@ impl CheckedApp {
     }
 
     /// Finds the cause by replays, each of which resembles the replica in one more respect than the previous one.
-    fn diagnose(&self, violation: Violation) -> Violation {
-        let fails = |replay: &dyn Fn() -> Result<AppInstance, Violation>| {
+    fn diagnose(&self, violation: InvariantViolation) -> InvariantViolation {
+        let fails = |replay: &dyn Fn() -> Result<AppInstance, InvariantViolation>| {
             Invariant::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
         };
         let (invariant, situation) = if ![self.suspect, Invariant::NeverPanics].contains(&violation.invariant) {
@@ -212,7 +217,7 @@ impl CheckedApp {
     }
 
     /// Commits where the replica did, and passes up to `batch_max` commands at once.
-    fn replay_transactions(&self, batch_max: usize) -> Result<AppInstance, Violation> {
+    fn replay_transactions(&self, batch_max: usize) -> Result<AppInstance, InvariantViolation> {
         let mut copy = self.checker.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
         for batch in &self.batches {
             for first in batch.clone().step_by(batch_max) {
@@ -224,7 +229,7 @@ impl CheckedApp {
         Ok(copy)
     }
 
-    fn compare(&self, replica: &AppInstance, what: &str) -> Result<(), Violation> {
+    fn compare(&self, replica: &AppInstance, what: &str) -> Result<(), InvariantViolation> {
         let Some(both) = (self.checker.model.compare_states)(&*replica.app, &*self.twin.app) else { return Ok(()) };
         let Self { node, count, suspect, .. } = self;
         Err(suspect.broken(format_args!(

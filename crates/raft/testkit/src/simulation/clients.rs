@@ -8,10 +8,10 @@ use tokio::sync::mpsc;
 use crate::simulation::checked_app::SimulatedNode;
 use crate::simulation::failure::Invariant;
 use crate::simulation::maintenance::maintain;
-use crate::simulation::run_state::RunState;
+use crate::simulation::run_state::SimulationRunState;
 
 /// Begins requests in bursts, without waiting for responses. Each request holds a clone of `open`.
-pub(crate) async fn make_requests(run_state: Arc<RunState>, open: mpsc::Sender<()>) {
+pub(crate) async fn make_requests(run_state: Arc<SimulationRunState>, open: mpsc::Sender<()>) {
     while run_state.has_faults() {
         run_state.wait(0..100).await;
         let Some((id, node)) = run_state.any_node_but(None) else { continue };
@@ -37,16 +37,20 @@ pub(crate) async fn make_requests(run_state: Arc<RunState>, open: mpsc::Sender<(
     }
 }
 
-pub(crate) async fn write(run_state: &RunState, node: &SimulatedNode) -> Result<(), Error> {
+pub(crate) async fn write(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<(), Error> {
     write_padded(run_state, node, 0).await
 }
 
-pub(crate) async fn write_padded(run_state: &RunState, node: &SimulatedNode, bytes: usize) -> Result<(), Error> {
+pub(crate) async fn write_padded(
+    run_state: &SimulationRunState,
+    node: &SimulatedNode,
+    bytes: usize,
+) -> Result<(), Error> {
     let Some((ticket, version, _)) = generate(run_state) else { return Ok(()) };
     record(run_state, ticket, node.append_entry((ticket, version, "x".repeat(bytes)).into()).await)
 }
 
-async fn write_many(run_state: &RunState, node: &SimulatedNode) -> Result<(), Error> {
+async fn write_many(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<(), Error> {
     let commands = Vec::from_iter((0..run_state.draw(2..5)).filter_map(|_| generate(run_state)));
     run_state.checker.ledger.lock().join(commands.iter().map(|(ticket, ..)| *ticket));
     let replies = node.append_entries(commands.iter().cloned().map(Request::from)).await;
@@ -58,7 +62,7 @@ async fn write_many(run_state: &RunState, node: &SimulatedNode) -> Result<(), Er
 }
 
 /// Repeats a command at other members while its outcome is unknown.
-async fn write_with_id(run_state: &RunState, mut id: NodeId, mut node: SimulatedNode) -> Result<(), Error> {
+async fn write_with_id(run_state: &SimulationRunState, mut id: NodeId, mut node: SimulatedNode) -> Result<(), Error> {
     let Some(command @ (ticket, ..)) = generate(run_state) else { return Ok(()) };
     let request = if run_state.checker.model.omits_request_ids {
         command.into()
@@ -79,7 +83,7 @@ async fn write_with_id(run_state: &RunState, mut id: NodeId, mut node: Simulated
     record(run_state, ticket, outcome)
 }
 
-fn generate(run_state: &RunState) -> Option<(usize, u32, String)> {
+fn generate(run_state: &SimulationRunState) -> Option<(usize, u32, String)> {
     run_state
         .checker
         .check(|| run_state.checker.generate(&mut run_state.fork()))
@@ -87,7 +91,7 @@ fn generate(run_state: &RunState) -> Option<(usize, u32, String)> {
 }
 
 fn record(
-    run_state: &RunState,
+    run_state: &SimulationRunState,
     ticket: usize,
     outcome: Result<Result<usize, RequestError>, Error>,
 ) -> Result<(), Error> {
@@ -109,7 +113,7 @@ fn record(
     outcome.map(drop)
 }
 
-pub(crate) async fn read(run_state: &RunState, node: &SimulatedNode) -> Result<(), Error> {
+pub(crate) async fn read(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<(), Error> {
     let before = run_state.checker.ledger.lock().responded;
     let count = node.read(|checked_app| checked_app.count).await?;
     run_state.report().reads += 1;

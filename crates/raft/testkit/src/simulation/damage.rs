@@ -9,11 +9,11 @@ use blockraft_raft::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::simulation::clients::{read, write};
-use crate::simulation::failure::{Invariant, Violation};
-use crate::simulation::run_state::{ProcessFault, RunState};
+use crate::simulation::failure::{Invariant, InvariantViolation};
+use crate::simulation::run_state::{ProcessFault, SimulationRunState};
 
 /// Damages an entry now and then, among the other faults.
-pub(crate) async fn damage_entries(run_state: Arc<RunState>) {
+pub(crate) async fn damage_entries(run_state: Arc<SimulationRunState>) {
     let disks = &run_state.disks;
     while run_state.has_faults() {
         let running = Vec::from_iter(run_state.running.lock().keys().copied());
@@ -26,7 +26,7 @@ pub(crate) async fn damage_entries(run_state: Arc<RunState>) {
 }
 
 /// Damages entries that one of three or more healthy voters lacks, and checks that it catches up.
-pub(crate) async fn strand_a_follower(run_state: &RunState) -> Result<(), Violation> {
+pub(crate) async fn strand_a_follower(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     let mut others = Vec::from_iter(run_state.members.lock().iter().copied());
     others.sort_by_key(|id| !run_state.leads(*id));
     let Some(late) = others.pop().filter(|_| others.len() >= 2) else { return Ok(()) };
@@ -60,7 +60,7 @@ pub(crate) async fn strand_a_follower(run_state: &RunState) -> Result<(), Violat
 }
 
 /// Damages the entry that is `distance` entries before the last applied one, if the log has it.
-fn damage_applied_entry(run_state: &RunState, id: NodeId, distance: u64) {
+fn damage_applied_entry(run_state: &SimulationRunState, id: NodeId, distance: u64) {
     let Some(applied) = run_state.node(id).map(|node| node.stats().last_applied) else { return };
     if let Some(storage) = run_state.disks.storages.lock().get(&id) {
         storage.log_disk().damage(LogIndex(applied.0.saturating_sub(distance)));
@@ -69,7 +69,7 @@ fn damage_applied_entry(run_state: &RunState, id: NodeId, distance: u64) {
 }
 
 /// A write and a read at the member `id` must succeed in time.
-async fn serve(run_state: &RunState, id: NodeId, situation: &str) -> Result<(), Violation> {
+async fn serve(run_state: &SimulationRunState, id: NodeId, situation: &str) -> Result<(), InvariantViolation> {
     let began = Instant::now();
     loop {
         let outcome = match run_state.node(id) {

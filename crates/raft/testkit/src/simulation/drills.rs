@@ -9,14 +9,14 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::simulation::checked_app::Checker;
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::checked_app::InvariantChecker;
+use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::model::{AppInstance, write_snapshot};
 
-pub(crate) fn run_drills(checker: &Checker, rng: &mut StdRng) -> Result<(), Violation> {
+pub(crate) fn run_drills(checker: &InvariantChecker, rng: &mut StdRng) -> Result<(), InvariantViolation> {
     let model = &checker.model;
     let total = checker.replies.lock().len();
-    let mut drills = Drills { checker, reference: model.create()?, count: 0 };
+    let mut drills = AppReplayChecks { checker, reference: model.create()?, count: 0 };
     let mut batched = model.create()?;
     let mut restarted = Vec::new();
     if model.can_reopen {
@@ -56,22 +56,26 @@ pub(crate) fn run_drills(checker: &Checker, rng: &mut StdRng) -> Result<(), Viol
     if model.can_reopen { drills.restart_around_restore() } else { Ok(()) }
 }
 
-struct Drills<'a> {
-    checker: &'a Checker,
+struct AppReplayChecks<'a> {
+    checker: &'a InvariantChecker,
     /// Commits after every command, and never restores or restarts.
     reference: AppInstance,
     /// The commands that `reference` has applied.
     count: usize,
 }
 
-impl Drills<'_> {
-    fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), Violation> {
+impl AppReplayChecks<'_> {
+    fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), InvariantViolation> {
         self.count = *batch.end();
         batch.try_for_each(|count| self.checker.step(&mut self.reference, count, Invariant::Deterministic))
     }
 
     /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
-    fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &AppInstance) -> Result<(), Violation> {
+    fn advance_during_snapshot(
+        &mut self,
+        batch: RangeInclusive<usize>,
+        before: &AppInstance,
+    ) -> Result<(), InvariantViolation> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
         let snapshot = self.reference.app.freeze();
         let timeout = &self.checker.model.blocked_timeout;
@@ -103,7 +107,7 @@ impl Drills<'_> {
     }
 
     /// Applies the commands that `copy` lacks in one transaction.
-    fn catch_up(&self, copy: &mut AppInstance) -> Result<(), Violation> {
+    fn catch_up(&self, copy: &mut AppInstance) -> Result<(), InvariantViolation> {
         if copy.committed < self.count {
             self.apply(copy, self.count)?;
             copy.commit(self.count)?;
@@ -111,7 +115,7 @@ impl Drills<'_> {
         self.compare(copy, &self.reference)
     }
 
-    fn apply(&self, copy: &mut AppInstance, last: usize) -> Result<(), Violation> {
+    fn apply(&self, copy: &mut AppInstance, last: usize) -> Result<(), InvariantViolation> {
         (copy.committed + 1..=last)
             .try_for_each(|count| self.checker.apply(copy, count..=count, Invariant::Deterministic))
     }
@@ -121,7 +125,7 @@ impl Drills<'_> {
         mut copy: AppInstance,
         uncommitted: usize,
         invariant: Invariant,
-    ) -> Result<AppInstance, Violation> {
+    ) -> Result<AppInstance, InvariantViolation> {
         let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
         // Wrong replies are left to the copies that commit these commands, which can name the cause.
         let _checked_later = invariant.catching(|| self.apply(&mut copy, self.count + uncommitted));
@@ -135,7 +139,7 @@ impl Drills<'_> {
     }
 
     /// A local snapshot is valid only on its own storage, so the copy that wrote it restores it.
-    fn restore_local_snapshot(&self, mut copy: AppInstance) -> Result<(), Violation> {
+    fn restore_local_snapshot(&self, mut copy: AppInstance) -> Result<(), InvariantViolation> {
         if copy.has_database() {
             return Ok(());
         }
@@ -147,7 +151,7 @@ impl Drills<'_> {
     }
 
     /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
-    fn restart_around_restore(&self) -> Result<(), Violation> {
+    fn restart_around_restore(&self) -> Result<(), InvariantViolation> {
         Invariant::StoresRestored.blamed("after restoring a snapshot", || {
             let mut copy = self.checker.model.create()?;
             let bytes = write_snapshot(self.reference.app.freeze())?;
@@ -160,7 +164,7 @@ impl Drills<'_> {
         })
     }
 
-    fn compare(&self, found: &AppInstance, expected: &AppInstance) -> Result<(), Violation> {
+    fn compare(&self, found: &AppInstance, expected: &AppInstance) -> Result<(), InvariantViolation> {
         let both = (self.checker.model.compare_states)(&*found.app, &*expected.app);
         both.map_or(Ok(()), |both| Err(Invariant::Deterministic.broken(format_args!("the state is wrong{both}"))))
     }

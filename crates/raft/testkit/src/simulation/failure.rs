@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[derive(Clone)]
 pub struct Failure {
     pub(crate) seed: u64,
-    pub(crate) violation: Violation,
+    pub(crate) violation: InvariantViolation,
 }
 
 impl Failure {
@@ -20,7 +20,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, violation: Violation { invariant, finding } } = self;
+        let Self { seed, violation: InvariantViolation { invariant, finding } } = self;
         write!(
             f,
             "seed {seed}: {finding}\nProbable cause: {}.\nRepeat the run with `.seeds([{seed}])`.",
@@ -38,7 +38,7 @@ impl fmt::Debug for Failure {
 impl core::error::Error for Failure {}
 
 #[derive(Clone, Debug)]
-pub(crate) struct Violation {
+pub(crate) struct InvariantViolation {
     pub(crate) invariant: Invariant,
     pub(crate) finding: String,
 }
@@ -70,12 +70,15 @@ pub(crate) enum Invariant {
 }
 
 impl Invariant {
-    pub(crate) fn broken(self, finding: impl fmt::Display) -> Violation {
-        Violation { invariant: self, finding: finding.to_string() }
+    pub(crate) fn broken(self, finding: impl fmt::Display) -> InvariantViolation {
+        InvariantViolation { invariant: self, finding: finding.to_string() }
     }
 
     /// Runs `work`. A panic in it violates this invariant.
-    pub(crate) fn catching<T>(self, work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
+    pub(crate) fn catching<T>(
+        self,
+        work: impl FnOnce() -> Result<T, InvariantViolation>,
+    ) -> Result<T, InvariantViolation> {
         catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
             Err(self.broken(format_args!("panic: {}", text.unwrap_or("no message"))))
@@ -86,8 +89,8 @@ impl Invariant {
     pub(crate) fn blamed<T>(
         self,
         situation: &str,
-        work: impl FnOnce() -> Result<T, Violation>,
-    ) -> Result<T, Violation> {
+        work: impl FnOnce() -> Result<T, InvariantViolation>,
+    ) -> Result<T, InvariantViolation> {
         self.catching(work).map_err(|violation| self.broken(format_args!("{situation}, {}", violation.finding)))
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use blockraft_raft::LogIndex;
 
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::failure::{Invariant, InvariantViolation};
 
 #[derive(Default)]
 pub(crate) struct CommandLedger {
@@ -57,7 +57,7 @@ impl CommandLedger {
     }
 
     /// Records the log index that a member gave to the command `count`, after [`applied`](Self::applied).
-    pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), Violation> {
+    pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), InvariantViolation> {
         match self.indexes.get(count - 1) {
             Some(first) if *first == index => {}
             None if self.indexes.last() <= Some(&index) => self.indexes.push(index),
@@ -70,7 +70,7 @@ impl CommandLedger {
         Ok(())
     }
 
-    pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), Violation> {
+    pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), InvariantViolation> {
         match self.commands[ticket].1 {
             CommandOutcome::Applied { count: first } if first == count => Ok(()),
             _ if count != self.order.len() + 1 => {
@@ -91,7 +91,7 @@ impl CommandLedger {
         }
     }
 
-    pub(crate) fn acknowledged(&mut self, ticket: usize, count: usize) -> Result<(), Violation> {
+    pub(crate) fn acknowledged(&mut self, ticket: usize, count: usize) -> Result<(), InvariantViolation> {
         if self.commands[ticket].1 != (CommandOutcome::Applied { count }) {
             return Err(Invariant::Once.broken(format_args!("the reply to command {count} went to another caller")));
         }
@@ -99,7 +99,7 @@ impl CommandLedger {
         Ok(())
     }
 
-    pub(crate) fn refused(&mut self, ticket: usize) -> Result<(), Violation> {
+    pub(crate) fn refused(&mut self, ticket: usize) -> Result<(), InvariantViolation> {
         match core::mem::replace(&mut self.commands[ticket].1, CommandOutcome::Refused) {
             CommandOutcome::Applied { count } => Err(refused_and_applied(count)),
             CommandOutcome::Open | CommandOutcome::Refused => Ok(()),
@@ -107,7 +107,7 @@ impl CommandLedger {
     }
 
     /// `before` is the value of `responded` when the read began.
-    pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Violation> {
+    pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), InvariantViolation> {
         if self.due(count).is_some() {
             return Err(Invariant::Linearizable.broken("a read saw a part of a call of `append_entries`"));
         }
@@ -120,6 +120,6 @@ impl CommandLedger {
     }
 }
 
-fn refused_and_applied(count: usize) -> Violation {
+fn refused_and_applied(count: usize) -> InvariantViolation {
     Invariant::Once.broken(format_args!("command {count} took effect, although it was refused"))
 }

@@ -8,17 +8,17 @@ use std::hash::DefaultHasher;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::NodeId;
-use blockraft_transport::internal::Hooks;
-use blockraft_transport::{Bulk, Faulty, SendError, Transport};
+use blockraft_transport::internal::TransportHooks;
+use blockraft_transport::{Bulk, FaultyTransport, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::simulation::run_state::{ProcessFault, RunState};
+use crate::simulation::run_state::{ProcessFault, SimulationRunState};
 
 pub(crate) struct SimulatedLink {
     /// This reference dies at a crash, so that no destructor sends a frame.
-    life: Weak<Arc<RunState>>,
+    life: Weak<Arc<SimulationRunState>>,
     node: NodeId,
     reliable: Arc<dyn Transport>,
     faulty: Arc<dyn Transport>,
@@ -29,12 +29,13 @@ pub(crate) struct SimulatedLink {
 
 impl SimulatedLink {
     pub(crate) fn new(
-        run_state: &RunState,
-        life: Weak<Arc<RunState>>,
+        run_state: &SimulationRunState,
+        life: Weak<Arc<SimulationRunState>>,
         node: NodeId,
         reliable: Arc<dyn Transport>,
     ) -> Self {
-        let faulty = Arc::new(Faulty::new(Arc::clone(&reliable), run_state.faults, run_state.draw(0..u64::MAX)));
+        let faulty =
+            Arc::new(FaultyTransport::new(Arc::clone(&reliable), run_state.faults, run_state.draw(0..u64::MAX)));
         Self { life, node, reliable, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
     }
 
@@ -43,7 +44,7 @@ impl SimulatedLink {
     }
 }
 
-impl Hooks for SimulatedLink {
+impl TransportHooks for SimulatedLink {
     fn inner(&self) -> &dyn Transport {
         self.current().as_ref()
     }

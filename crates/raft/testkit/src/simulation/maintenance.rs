@@ -4,9 +4,9 @@ use blockraft_raft::{Agreement, Comparison, Error, NodeId};
 
 use crate::simulation::checked_app::SimulatedNode;
 use crate::simulation::failure::Invariant;
-use crate::simulation::run_state::RunState;
+use crate::simulation::run_state::SimulationRunState;
 
-pub(crate) async fn maintain(run_state: &RunState, node: &SimulatedNode) -> Result<(), Error> {
+pub(crate) async fn maintain(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<(), Error> {
     match run_state.draw(0..3) {
         0 => transfer(run_state, node, run_state.victim()).await,
         1 => snapshot(run_state, node).await,
@@ -14,7 +14,11 @@ pub(crate) async fn maintain(run_state: &RunState, node: &SimulatedNode) -> Resu
     }
 }
 
-pub(crate) async fn transfer(run_state: &RunState, node: &SimulatedNode, target: NodeId) -> Result<(), Error> {
+pub(crate) async fn transfer(
+    run_state: &SimulationRunState,
+    node: &SimulatedNode,
+    target: NodeId,
+) -> Result<(), Error> {
     let was_leader = run_state.leads(target);
     let outcome = node.transfer_leadership(target).await;
     // Even a call that has failed may decide the next term.
@@ -25,13 +29,13 @@ pub(crate) async fn transfer(run_state: &RunState, node: &SimulatedNode, target:
     Ok(())
 }
 
-pub(crate) async fn snapshot(run_state: &RunState, node: &SimulatedNode) -> Result<(), Error> {
+pub(crate) async fn snapshot(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<(), Error> {
     node.snapshot().await?;
     run_state.report().requested_snapshots += 1;
     Ok(())
 }
 
-pub(crate) async fn compare(run_state: &RunState, node: &SimulatedNode) -> Result<Comparison, Error> {
+pub(crate) async fn compare(run_state: &SimulationRunState, node: &SimulatedNode) -> Result<Comparison, Error> {
     let comparison = node.compare_replicas().await?;
     if !comparison.members.values().all(|member| matches!(member, Agreement::Equal | Agreement::Unknown(_))) {
         run_state

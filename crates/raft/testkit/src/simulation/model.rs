@@ -11,9 +11,9 @@ use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, Snaps
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::failure::{Invariant, InvariantViolation};
 
-pub(crate) struct Model {
+pub(crate) struct AppUnderTest {
     new_storage: Box<dyn Fn() -> Box<OpenAppFn> + Send + Sync>,
     /// Whether a storage outlasts its application.
     pub(crate) can_reopen: bool,
@@ -29,17 +29,17 @@ pub(crate) struct Model {
 }
 
 /// Opens the application on the storage that the function owns.
-type OpenAppFn = dyn Fn() -> Box<dyn ErasedApp> + Send + Sync;
+type OpenAppFn = dyn Fn() -> Box<dyn TypeErasedApp> + Send + Sync;
 
 /// Generates a command for a state. Returns its encoding and its version.
-type GenerateCommandFn = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), Violation> + Send + Sync;
+type GenerateCommandFn = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), InvariantViolation> + Send + Sync;
 
 /// Describes a found and an expected value if they differ.
 type CompareFn = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
 
 pub(crate) type Reply = Box<dyn Any + Send>;
 
-impl Model {
+impl AppUnderTest {
     pub(crate) fn new<S: Send + Sync + 'static, A: App<Reply: PartialEq + Debug>>(
         new_storage: impl Fn() -> S + Send + Sync + 'static,
         open: impl Fn(&S) -> A + Send + Sync + 'static,
@@ -64,7 +64,7 @@ impl Model {
     }
 
     /// Starts the application on an empty storage. Like a member, it first asks for the position.
-    pub(crate) fn create(&self) -> Result<AppInstance, Violation> {
+    pub(crate) fn create(&self) -> Result<AppInstance, InvariantViolation> {
         let open = (self.new_storage)();
         let mut instance = AppInstance { app: open(), open, committed: 0, synced: 0 };
         if self.can_reopen && !instance.has_database() {
@@ -77,7 +77,7 @@ impl Model {
     }
 }
 
-fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Violation> {
+fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), InvariantViolation> {
     let needed = A::command_version(command);
     let version = app.app_version();
     if version < needed {
@@ -99,7 +99,7 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
 /// A copy of the application, with its storage.
 pub(crate) struct AppInstance {
     /// Dropped before the storage.
-    pub(crate) app: Box<dyn ErasedApp>,
+    pub(crate) app: Box<dyn TypeErasedApp>,
     open: Box<OpenAppFn>,
     /// The count of commands at the last commit.
     pub(crate) committed: usize,
@@ -111,19 +111,19 @@ impl AppInstance {
         self.app.as_database().is_some()
     }
 
-    pub(crate) fn commit(&mut self, count: usize) -> Result<(), Violation> {
+    pub(crate) fn commit(&mut self, count: usize) -> Result<(), InvariantViolation> {
         self.committed = count;
         self.store(count.to_le_bytes().to_vec())
     }
 
     /// Commits a new position for an entry without commands.
-    pub(crate) fn commit_nothing(&mut self) -> Result<(), Violation> {
+    pub(crate) fn commit_nothing(&mut self) -> Result<(), InvariantViolation> {
         Invariant::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
         // The position may be a part of the compared state.
         self.commit(self.committed)
     }
 
-    fn store(&mut self, position: Vec<u8>) -> Result<(), Violation> {
+    fn store(&mut self, position: Vec<u8>) -> Result<(), InvariantViolation> {
         let Some(database) = self.app.as_database() else { return Ok(()) };
         database.commit(&position).map_err(database_failed)?;
         difference(&self.position()?, &Some(position)).map_or(Ok(()), |both| {
@@ -131,11 +131,11 @@ impl AppInstance {
         })
     }
 
-    fn position(&mut self) -> Result<Option<Vec<u8>>, Violation> {
+    fn position(&mut self) -> Result<Option<Vec<u8>>, InvariantViolation> {
         self.app.as_database().map_or(Ok(None), |database| database.position()).map_err(database_failed)
     }
 
-    pub(crate) fn sync(&mut self) -> Result<(), Violation> {
+    pub(crate) fn sync(&mut self) -> Result<(), InvariantViolation> {
         self.synced = self.committed;
         let Some(database) = self.app.as_database() else { return Ok(()) };
         Invariant::Syncs.blamed("in `sync`", || database.sync().map_err(database_failed))
@@ -148,7 +148,7 @@ impl AppInstance {
     }
 
     /// Continues from the stored position, which may be that of any commit since the last sync.
-    pub(crate) fn resume(&mut self) -> Result<(), Violation> {
+    pub(crate) fn resume(&mut self) -> Result<(), InvariantViolation> {
         let (position, Self { committed, synced, .. }) = (self.position()?, self);
         let count = position.and_then(|bytes| bytes.first_chunk().copied()).map_or(0, usize::from_le_bytes);
         if !(*synced..=*committed).contains(&count) {
@@ -161,11 +161,11 @@ impl AppInstance {
     }
 }
 
-fn database_failed(error: io::Error) -> Violation {
+fn database_failed(error: io::Error) -> InvariantViolation {
     Invariant::Commits.broken(format_args!("the database failed: {error}"))
 }
 
-pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Violation> {
+pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, InvariantViolation> {
     let mut bytes = Vec::new();
     let failed = |error| Invariant::Restores.broken(format_args!("writing a snapshot failed: {error}"));
     snapshot.write_to(&mut bytes).map_err(failed)?;
@@ -173,18 +173,18 @@ pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Violation> {
 }
 
 /// An [`App`] with encoded commands.
-pub(crate) trait ErasedApp: Any + Send + Sync {
+pub(crate) trait TypeErasedApp: Any + Send + Sync {
     /// Applies one batch, and returns a reply for each command.
-    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Violation>;
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, InvariantViolation>;
     fn freeze(&self) -> Snapshot;
     fn freeze_local(&self) -> Option<Snapshot>;
-    fn replace(&mut self, snapshot: &[u8]) -> Result<(), Violation>;
+    fn replace(&mut self, snapshot: &[u8]) -> Result<(), InvariantViolation>;
     fn version(&self) -> u32;
     fn as_database(&mut self) -> Option<&mut dyn Database>;
 }
 
-impl<A: App> ErasedApp for A {
-    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Violation> {
+impl<A: App> TypeErasedApp for A {
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, InvariantViolation> {
         let decoded = batch.iter().map(|(index, bytes)| match postcard::from_bytes_exact(bytes) {
             Ok(command) => Ok((*index, command)),
             Err(_) => Err(Invariant::Encodes.broken("postcard can't decode a command that it has encoded")),
@@ -209,7 +209,7 @@ impl<A: App> ErasedApp for A {
         self.local_snapshot()
     }
 
-    fn replace(&mut self, mut snapshot: &[u8]) -> Result<(), Violation> {
+    fn replace(&mut self, mut snapshot: &[u8]) -> Result<(), InvariantViolation> {
         match self.restore(SnapshotReader::new(&mut snapshot)) {
             Ok(()) if snapshot.is_empty() => Ok(()),
             Ok(()) => Err(Invariant::Restores.broken(format_args!("`restore` left {} bytes unread", snapshot.len()))),

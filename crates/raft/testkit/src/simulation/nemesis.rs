@@ -5,9 +5,9 @@ use std::sync::Arc;
 use blockraft_raft::{Network, NodeId};
 
 use crate::simulation::app_faults::inject_brief_app_fault;
-use crate::simulation::run_state::{ProcessFault, RunState};
+use crate::simulation::run_state::{ProcessFault, SimulationRunState};
 
-pub(crate) async fn make_faults(run_state: Arc<RunState>) {
+pub(crate) async fn make_faults(run_state: Arc<SimulationRunState>) {
     let gap = 0..run_state.draw(400..1_600);
     run_state.wait(gap.clone()).await;
     while run_state.has_faults() {
@@ -28,14 +28,14 @@ pub(crate) async fn make_faults(run_state: Arc<RunState>) {
 }
 
 /// Makes all snapshots fail for a while.
-async fn fill_disks(run_state: Arc<RunState>) {
+async fn fill_disks(run_state: Arc<SimulationRunState>) {
     run_state.checker.snapshots.lock().are_failing = true;
     run_state.outage().await;
     run_state.checker.snapshots.lock().are_failing = false;
 }
 
 /// Cuts most links between `victim`, perhaps with a second member, and the others.
-async fn cut(run_state: Arc<RunState>, victim: NodeId) {
+async fn cut(run_state: Arc<SimulationRunState>, victim: NodeId) {
     let side = [victim, if run_state.one_in(3) { run_state.victim() } else { victim }];
     let others = Vec::from_iter(
         run_state.processes.lock().keys().copied().filter(|id| !side.contains(id) && !run_state.one_in(8)),

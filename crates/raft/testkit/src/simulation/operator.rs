@@ -9,24 +9,24 @@ use tokio::time::timeout_at;
 
 use crate::addresses::placeholder;
 use crate::simulation::checked_app::SimulatedNode;
-use crate::simulation::failure::{Invariant, Violation};
-use crate::simulation::process::Process;
-use crate::simulation::run_state::{FAULT_TIME, RunState};
+use crate::simulation::failure::{Invariant, InvariantViolation};
+use crate::simulation::process::SimulatedProcess;
+use crate::simulation::run_state::{FAULT_TIME, SimulationRunState};
 
-pub(crate) struct Operator<'a> {
-    run_state: &'a Arc<RunState>,
+pub(crate) struct SimulatedOperator<'a> {
+    run_state: &'a Arc<SimulationRunState>,
     /// The members that are asked for changes.
     voters: BTreeSet<NodeId>,
     newest: NodeId,
 }
 
-impl<'a> Operator<'a> {
+impl<'a> SimulatedOperator<'a> {
     /// Bootstraps the group, and then changes its members. Returns after the faults, once the last change is finished.
-    pub(crate) async fn run(run_state: &'a Arc<RunState>) -> Result<(), Violation> {
+    pub(crate) async fn run(run_state: &'a Arc<SimulationRunState>) -> Result<(), InvariantViolation> {
         let size = [1, 1, 2, 3, 3, 3, 3, 5][run_state.draw(0..8) as usize];
         let mut operator = Self { run_state, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
         run_state.members.lock().clone_from(&operator.voters);
-        operator.voters.iter().for_each(|id| Process::spawn(run_state, *id));
+        operator.voters.iter().for_each(|id| SimulatedProcess::spawn(run_state, *id));
         operator.retry_until_done("bootstrapping the group", async |node| node.members().await.map(drop)).await?;
         loop {
             run_state.outage().await;
@@ -46,11 +46,11 @@ impl<'a> Operator<'a> {
     }
 
     /// Adds a voter, or a learner that is later promoted or removed.
-    async fn add(&mut self) -> Result<(), Violation> {
+    async fn add(&mut self) -> Result<(), InvariantViolation> {
         self.newest.0 += 1;
         let Self { run_state, newest: id, .. } = *self;
         run_state.members.lock().insert(id);
-        Process::spawn(run_state, id);
+        SimulatedProcess::spawn(run_state, id);
         if run_state.one_in(2) {
             self.retry_until_done(&format!("adding learner {id}"), async |node| {
                 node.add_learner(id, placeholder(id)).await
@@ -80,14 +80,14 @@ impl<'a> Operator<'a> {
     }
 
     /// If the others are a majority, the member may first lose its data and get a successor.
-    async fn remove(&mut self, id: NodeId) -> Result<(), Violation> {
+    async fn remove(&mut self, id: NodeId) -> Result<(), InvariantViolation> {
         let run_state = self.run_state;
         run_state.members.lock().remove(&id);
         run_state.report().removed_leaders += u64::from(run_state.leads(id));
         if self.voters.len() >= 3 && run_state.one_in(2) {
             run_state.report().wiped_members += 1;
             self.voters.remove(&id);
-            Process::spawn(run_state, id);
+            SimulatedProcess::spawn(run_state, id);
             self.add().await?;
         }
         self.retry_until_done(&format!("removing member {id}"), async |node| node.remove_member(id).await).await?;
@@ -100,7 +100,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
-    async fn change_roles(&self) -> Result<(), Violation> {
+    async fn change_roles(&self) -> Result<(), InvariantViolation> {
         let run_state = self.run_state;
         let id = self.run_state.victim();
         self.retry_until_done(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
@@ -117,7 +117,7 @@ impl<'a> Operator<'a> {
         self.set_voters(&chosen, &self.voters).await
     }
 
-    async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Violation> {
+    async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), InvariantViolation> {
         self.retry_until_done(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await)
             .await?;
         let mut report = self.run_state.report();
@@ -127,7 +127,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Checks after a while that no late request has undone a change, and that no member was removed.
-    async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Violation> {
+    async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), InvariantViolation> {
         self.run_state.outage().await;
         let members = self.retry_until_done("listing the members", async |node| node.members().await).await?;
         if members.voters.keys().eq(voters) && members.learners.keys().eq(self.voters.difference(voters)) {
@@ -141,7 +141,7 @@ impl<'a> Operator<'a> {
         &self,
         what: &str,
         request: impl AsyncFn(SimulatedNode) -> Result<T, Error>,
-    ) -> Result<T, Violation> {
+    ) -> Result<T, InvariantViolation> {
         let run_state = self.run_state;
         let mut last = "no answer".to_owned();
         let attempts = async {

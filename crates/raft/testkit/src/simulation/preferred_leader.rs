@@ -5,11 +5,11 @@ use core::time::Duration;
 use blockraft_raft::{NodeId, Term};
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::failure::{Invariant, Violation};
-use crate::simulation::run_state::RunState;
+use crate::simulation::failure::{Invariant, InvariantViolation};
+use crate::simulation::run_state::SimulationRunState;
 
 /// After the faults, a member of the highest priority must get the leadership and keep it.
-pub(crate) async fn check_preferred_leader(run_state: &RunState) -> Result<(), Violation> {
+pub(crate) async fn check_preferred_leader(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     let priorities = &run_state.priorities;
     let Some(highest) = highest_of_unequal(run_state) else { return Ok(()) };
     let may_lead = |(id, term): &(NodeId, Term)| {
@@ -31,7 +31,7 @@ pub(crate) async fn check_preferred_leader(run_state: &RunState) -> Result<(), V
 }
 
 /// The leader has the highest priority, or was chosen by an explicit transfer.
-pub(crate) async fn check_leader_stays(run_state: &RunState) -> Result<(), Violation> {
+pub(crate) async fn check_leader_stays(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     if highest_of_unequal(run_state).is_none() {
         return Ok(());
     }
@@ -45,12 +45,12 @@ pub(crate) async fn check_leader_stays(run_state: &RunState) -> Result<(), Viola
 }
 
 /// The highest priority of a member, unless all have the same.
-fn highest_of_unequal(run_state: &RunState) -> Option<i32> {
+fn highest_of_unequal(run_state: &SimulationRunState) -> Option<i32> {
     let all = Vec::from_iter(run_state.members.lock().iter().map(|id| run_state.priorities.of(*id)));
     all.iter().max().copied().filter(|highest| all.iter().any(|other| other != highest))
 }
 
-fn leader(run_state: &RunState) -> Option<(NodeId, Term)> {
+fn leader(run_state: &SimulationRunState) -> Option<(NodeId, Term)> {
     let running = run_state.running.lock();
     let leaders = running.iter().filter(|(_, node)| node.is_leader()).map(|(id, node)| (*id, node.current_term()));
     leaders.max_by_key(|(_, term)| *term)

@@ -7,14 +7,14 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-pub(crate) struct Priorities {
+pub(crate) struct LeaderPriorities {
     /// By id, repeating. `None` in a run without priorities.
     table: Option<[i32; 16]>,
     /// By target of an explicit transfer: the last term for which the transfer may override the priorities.
     pub(crate) overrides: Mutex<BTreeMap<NodeId, Term>>,
 }
 
-impl Priorities {
+impl LeaderPriorities {
     /// Uses a random stream of its own, so that it doesn't change the seed's other choices.
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(!seed);

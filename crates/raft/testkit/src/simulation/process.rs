@@ -6,7 +6,7 @@ use core::task::Poll;
 use std::sync::{Arc, Weak};
 
 use blockraft_raft::{Deduplicated, Error, ErrorKind, MemoryStorage, NodeId, RaftNode};
-use blockraft_transport::internal::Hooked;
+use blockraft_transport::internal::HookedTransport;
 use blockraft_transport::{Binding, TransportOpener};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -17,19 +17,19 @@ use crate::simulation::app_faults::delay;
 use crate::simulation::checked_app::{CheckedApp, INJECTED_FAILURE, PersistedState};
 use crate::simulation::failure::Invariant;
 use crate::simulation::link::SimulatedLink;
-use crate::simulation::run_state::{FAULT_TIME, ProcessFault, RunState};
+use crate::simulation::run_state::{FAULT_TIME, ProcessFault, SimulationRunState};
 
-pub(crate) struct Process {
-    run_state: Arc<RunState>,
+pub(crate) struct SimulatedProcess {
+    run_state: Arc<SimulationRunState>,
     id: NodeId,
     storage: MemoryStorage,
     persisted: Arc<Mutex<PersistedState>>,
     was_wiped: bool,
 }
 
-impl Process {
+impl SimulatedProcess {
     /// Starts the member `id` on an empty storage, replacing any earlier process.
-    pub(crate) fn spawn(run_state: &Arc<RunState>, id: NodeId) {
+    pub(crate) fn spawn(run_state: &Arc<SimulationRunState>, id: NodeId) {
         let (sender, mut faults) = mpsc::channel(1);
         let was_wiped = run_state.processes.lock().insert(id, sender).is_some();
         let process = Self {
@@ -149,7 +149,7 @@ impl Process {
     }
 
     /// Runs the member, and returns why it stopped.
-    async fn run(&self, checked_app: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
+    async fn run(&self, checked_app: CheckedApp, life: Weak<Arc<SimulationRunState>>) -> Error {
         let run_state = Arc::clone(&self.run_state);
         let id = self.id;
         let persisted = Arc::clone(&self.persisted);
@@ -162,7 +162,7 @@ impl Process {
         let builder = builder.transport(move |binding: Binding| async move {
             persisted.lock().is_loaded = true;
             let endpoint = run_state.network.clone().open(binding).await?;
-            Ok(Arc::new(Hooked(SimulatedLink::new(&run_state, life, id, endpoint))))
+            Ok(Arc::new(HookedTransport(SimulatedLink::new(&run_state, life, id, endpoint))))
         });
         let (spawn, spawned) = oneshot::channel();
         let owner = async {

@@ -4,31 +4,31 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_raft::internal::Tasks;
+use blockraft_raft::internal::ScopedTasks;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 
 use crate::simulation::app_faults::inject_app_fault;
-use crate::simulation::checked_app::Checker;
+use crate::simulation::checked_app::InvariantChecker;
 use crate::simulation::clients::{make_requests, read, write};
 use crate::simulation::damage::{damage_entries, strand_a_follower};
 use crate::simulation::drills::run_drills;
-use crate::simulation::failure::{Invariant, Violation};
+use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::maintenance::{compare, snapshot, transfer};
-use crate::simulation::model::Model;
+use crate::simulation::model::AppUnderTest;
 use crate::simulation::nemesis::make_faults;
-use crate::simulation::operator::Operator;
+use crate::simulation::operator::SimulatedOperator;
 use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
-use crate::simulation::run_state::{FAULT_TIME, RunState};
+use crate::simulation::run_state::{FAULT_TIME, SimulationRunState};
 
 /// Runs one seed, and adds its counts to `report`.
-pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {
+pub(crate) fn run(model: &Arc<AppUnderTest>, seed: u64, mut report: Report) -> Result<Report, InvariantViolation> {
     report.seeds += 1;
     let (violations, mut found) = mpsc::channel(1);
     let (ledger, replies, latest, snapshots, app_faults) = Default::default();
-    let checker = Arc::new(Checker {
+    let checker = Arc::new(InvariantChecker {
         model: Arc::clone(model),
         ledger,
         replies,
@@ -39,8 +39,8 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
         violations,
     });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    runtime.expect("a runtime without I/O needs no resources").block_on(Tasks::run(|tasks| async move {
-        let run_state = Arc::new(RunState::new(checker, tasks, seed));
+    runtime.expect("a runtime without I/O needs no resources").block_on(ScopedTasks::run(|tasks| async move {
+        let run_state = Arc::new(SimulationRunState::new(checker, tasks, seed));
         let played = tokio::select! {
             biased;
             Some(violation) = found.recv() => return Err(violation),
@@ -61,14 +61,14 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
     }))
 }
 
-async fn play(run_state: &Arc<RunState>) -> Result<(), Violation> {
+async fn play(run_state: &Arc<SimulationRunState>) -> Result<(), InvariantViolation> {
     let (open, mut requests) = mpsc::channel(1);
     run_state.tasks.spawn(make_requests(Arc::clone(run_state), open));
     run_state.tasks.spawn(make_faults(Arc::clone(run_state)));
     if run_state.disks.get_damaged {
         run_state.tasks.spawn(damage_entries(Arc::clone(run_state)));
     }
-    Operator::run(run_state).await?;
+    SimulatedOperator::run(run_state).await?;
     requests.recv().await;
     sleep_until(run_state.began + FAULT_TIME + REST).await;
     let last_failure = run_state.checker.snapshots.lock().last_failure;

@@ -5,27 +5,27 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_raft::internal::Tasks;
+use blockraft_raft::internal::ScopedTasks;
 use blockraft_raft::{Network, NodeId, RaftConfig};
-use blockraft_transport::Faults;
+use blockraft_transport::TransportFaultRates;
 use parking_lot::{Mutex, MutexGuard};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::simulation::checked_app::{Checker, SimulatedNode};
+use crate::simulation::checked_app::{InvariantChecker, SimulatedNode};
 use crate::simulation::disks::SimulatedDisks;
-use crate::simulation::priorities::Priorities;
+use crate::simulation::priorities::LeaderPriorities;
 use crate::simulation::report::Report;
 
-pub(crate) struct RunState {
-    pub(crate) checker: Arc<Checker>,
-    pub(crate) tasks: Tasks,
+pub(crate) struct SimulationRunState {
+    pub(crate) checker: Arc<InvariantChecker>,
+    pub(crate) tasks: ScopedTasks,
     pub(crate) network: Network,
     pub(crate) config: RaftConfig,
-    pub(crate) faults: Faults,
-    pub(crate) priorities: Priorities,
+    pub(crate) faults: TransportFaultRates,
+    pub(crate) priorities: LeaderPriorities,
     pub(crate) disks: SimulatedDisks,
     /// The delay of a frame, in milliseconds.
     pub(crate) delay: Range<u64>,
@@ -58,8 +58,8 @@ pub(crate) enum ProcessFault {
     ApplicationFailure,
 }
 
-impl RunState {
-    pub(crate) fn new(checker: Arc<Checker>, tasks: Tasks, seed: u64) -> Self {
+impl SimulationRunState {
+    pub(crate) fn new(checker: Arc<InvariantChecker>, tasks: ScopedTasks, seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(seed);
         let config = RaftConfig::default()
             .with_max_log_entries(rng.random_range(2..40))
@@ -67,7 +67,7 @@ impl RunState {
             .with_max_entries_per_append(rng.random_range(2..20))
             .with_request_timeout(Duration::from_millis(rng.random_range(1_200..3_000)));
         let mut rate = |limit| if rng.random() { rng.random_range(0..limit) } else { 0 };
-        let faults = Faults {
+        let faults = TransportFaultRates {
             frames_dropped_per_mille: rate(40),
             frames_duplicated_per_mille: rate(60),
             frames_delayed_per_mille: rate(60),
@@ -83,7 +83,7 @@ impl RunState {
             network,
             config,
             faults,
-            priorities: Priorities::new(seed),
+            priorities: LeaderPriorities::new(seed),
             disks: SimulatedDisks::new(seed),
             delay,
             began,

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use crate::addresses::{member_list, placeholder};
 use crate::simulation::Simulation;
 use crate::simulation::database_tests::queue_simulation;
-use crate::simulation::failure::{Failure, Invariant, Violation};
+use crate::simulation::failure::{Failure, Invariant, InvariantViolation};
 use crate::simulation::ledger::CommandLedger;
 use crate::simulation::model::difference;
 
@@ -235,7 +235,7 @@ fn a_database_is_checked_by_its_fingerprint_its_replies_and_its_position() {
 
 #[test]
 fn the_ledger_notices_each_wrong_history() {
-    let invariant = |history: fn(&mut CommandLedger) -> Result<(), Violation>| {
+    let invariant = |history: fn(&mut CommandLedger) -> Result<(), InvariantViolation>| {
         let mut ledger = CommandLedger::default();
         assert_eq!([ledger.submit(Vec::new()), ledger.submit(Vec::new())], [0, 1]);
         ledger.applied(0, 1).unwrap();

@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use blockraft_raft::{App, MemoryStorage, NodeId, RaftConfig, RaftNode, Snapshot, SnapshotReader};
 use blockraft_transport::Binding;
-use blockraft_transport::internal::Hooked;
+use blockraft_transport::internal::HookedTransport;
 use blockraft_transport::suite::Fixture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::member_list;
-use crate::suite::wiring::{TestLinks, WiredTransport};
+use crate::suite::wiring::{LinkControlledTransport, TestLinks};
 
-pub(crate) struct Cluster {
+pub(crate) struct TestCluster {
     fixture: Arc<dyn Fixture>,
     config: RaftConfig,
     storages: BTreeMap<NodeId, MemoryStorage>,
@@ -26,7 +26,7 @@ pub(crate) struct Cluster {
     pub(crate) written: Vec<String>,
 }
 
-impl Cluster {
+impl TestCluster {
     /// Bootstraps a group, and returns once every member has accepted a command.
     pub(crate) async fn form(fixture: Arc<dyn Fixture>, size: u64, config: RaftConfig) -> Self {
         let (storages, nodes, wiring, written) = Default::default();
@@ -50,7 +50,7 @@ impl Cluster {
             .transport(move |binding: Binding| async move {
                 let started = fixture.start(binding.peer()).await;
                 wiring.lock().set(node, Some(started.clone()));
-                Ok(Arc::new(Hooked(WiredTransport { node, inner: started.transport, wiring })))
+                Ok(Arc::new(HookedTransport(LinkControlledTransport { node, inner: started.transport, wiring })))
             });
         self.nodes.insert(node, builder.start().await.expect("the member starts"));
     }

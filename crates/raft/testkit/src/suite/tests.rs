@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_transport::internal::{Hooked, Hooks};
-use blockraft_transport::suite::{Fixture, Started};
-use blockraft_transport::{AdmitAll, Faults, Faulty, Network, Peer, SendError, Transport};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
+use blockraft_transport::suite::{Fixture, StartedTransport};
+use blockraft_transport::{AdmitAll, FaultyTransport, Network, Peer, SendError, Transport, TransportFaultRates};
 use blockraft_transport_quic::{Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
@@ -27,7 +27,7 @@ mod in_process {
 mod tcp {
     crate::cluster_suite!(super::Starting(|peer| async move {
         let (transport, address) = super::tcp_transport::Tcp::start(peer, 0).await.unwrap();
-        super::Started { transport, address }
+        super::StartedTransport { transport, address }
     }));
 }
 
@@ -38,9 +38,9 @@ mod quic {
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "the bulk lane carries the snapshot")]
 async fn a_transport_that_refuses_transfers_fails() {
-    let faults = Faults { bulks_refused_per_mille: 1_000, ..Faults::default() };
+    let faults = TransportFaultRates { bulks_refused_per_mille: 1_000, ..TransportFaultRates::default() };
     suite::a_new_member_gets_a_snapshot(Arc::new(in_process(move |_, reliable| {
-        Arc::new(Faulty::new(reliable, faults, 0))
+        Arc::new(FaultyTransport::new(reliable, faults, 0))
     })))
     .await;
 }
@@ -48,7 +48,7 @@ async fn a_transport_that_refuses_transfers_fails() {
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "a command of 4194236 bytes failed")]
 async fn a_transport_that_loses_large_frames_fails() {
-    let fixture = in_process(|_, inner| Arc::new(Hooked(Narrow { inner, bytes_max: 16_000 })));
+    let fixture = in_process(|_, inner| Arc::new(HookedTransport(Narrow { inner, bytes_max: 16_000 })));
     suite::a_group_forms_and_carries_the_largest_command(Arc::new(fixture)).await;
 }
 
@@ -56,19 +56,16 @@ async fn a_transport_that_loses_large_frames_fails() {
 #[should_panic(expected = "failed at member 2")]
 async fn a_transport_that_is_silent_after_a_restart_fails() {
     let seen = Mutex::new(BTreeSet::new());
-    let fixture =
-        in_process(
-            move |node, inner| {
-                if seen.lock().insert(node) { inner } else { Arc::new(Hooked(Narrow { inner, bytes_max: 0 })) }
-            },
-        );
+    let fixture = in_process(move |node, inner| {
+        if seen.lock().insert(node) { inner } else { Arc::new(HookedTransport(Narrow { inner, bytes_max: 0 })) }
+    });
     suite::a_restarted_member_catches_up(Arc::new(fixture)).await;
 }
 
 fn in_process(wrap: impl Fn(NodeId, Arc<dyn Transport>) -> Arc<dyn Transport> + Send + Sync) -> impl Fixture {
     let network = Network::new();
     Starting(move |peer: Peer| {
-        core::future::ready(Started {
+        core::future::ready(StartedTransport {
             transport: wrap(peer.node, Arc::new(network.endpoint(peer))),
             address: network.address(),
         })
@@ -92,15 +89,18 @@ fn quic() -> impl Fixture {
             limits: QuicLimits::default(),
         };
         let (transport, _no_clients) = QuicTransport::bind(config).unwrap();
-        core::future::ready(Started { address: transport.local_address().into(), transport: Arc::new(transport) })
+        core::future::ready(StartedTransport {
+            address: transport.local_address().into(),
+            transport: Arc::new(transport),
+        })
     })
 }
 
 struct Starting<F>(F);
 
 #[async_trait]
-impl<F: Fn(Peer) -> S + Send + Sync, S: Future<Output = Started> + Send> Fixture for Starting<F> {
-    async fn start(&self, peer: Peer) -> Started {
+impl<F: Fn(Peer) -> S + Send + Sync, S: Future<Output = StartedTransport> + Send> Fixture for Starting<F> {
+    async fn start(&self, peer: Peer) -> StartedTransport {
         self.0(peer).await
     }
 
@@ -114,7 +114,7 @@ struct Narrow {
     bytes_max: usize,
 }
 
-impl Hooks for Narrow {
+impl TransportHooks for Narrow {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

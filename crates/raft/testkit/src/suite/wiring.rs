@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_raft::NodeId;
-use blockraft_transport::internal::Hooks;
-use blockraft_transport::suite::Started;
+use blockraft_transport::internal::TransportHooks;
+use blockraft_transport::suite::StartedTransport;
 use blockraft_transport::{Bulk, PeerAddress, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -15,12 +15,12 @@ use parking_lot::Mutex;
 pub(crate) struct TestLinks {
     pub(crate) cut: Vec<(NodeId, NodeId)>,
     dialled: BTreeSet<(NodeId, NodeId)>,
-    started: BTreeMap<NodeId, Started>,
+    started: BTreeMap<NodeId, StartedTransport>,
 }
 
 impl TestLinks {
     /// Records a start or a stop. Nobody dials a stopped member, since another test may get its port.
-    pub(crate) fn set(&mut self, node: NodeId, started: Option<Started>) {
+    pub(crate) fn set(&mut self, node: NodeId, started: Option<StartedTransport>) {
         self.started.remove(&node);
         self.started.extend(started.map(|started| (node, started)));
         self.dialled.retain(|(source, _)| *source != node);
@@ -35,19 +35,19 @@ impl TestLinks {
     }
 }
 
-pub(crate) struct WiredTransport {
+pub(crate) struct LinkControlledTransport {
     pub(crate) node: NodeId,
     pub(crate) inner: Arc<dyn Transport>,
     pub(crate) wiring: Arc<Mutex<TestLinks>>,
 }
 
-impl WiredTransport {
+impl LinkControlledTransport {
     fn reaches(&self, to: NodeId) -> bool {
         !self.wiring.lock().cut.contains(&(self.node, to))
     }
 }
 
-impl Hooks for WiredTransport {
+impl TransportHooks for LinkControlledTransport {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use blockraft_core::ready::{OutgoingMessage, PersistBatch};
 use blockraft_core::{
-    BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState, TimeoutBasis,
+    BodySizeAndDigest, Config, ElectionTimeoutBasis, Input, Options, PositionWithDigest, ProposalTicket, Raft, Ready,
+    RestoredState,
 };
 use blockraft_types::{
-    ClusterId, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership, Message, NodeId, Position,
-    Role,
+    ClusterId, EntryKind, EntryMetadata, GroupId, HardState, Incarnation, LogIndex, Membership, Message, NodeId,
+    Position, Role,
 };
 
 use crate::core_alone::cluster::{Cluster, ELECTION_TICKS, HEARTBEAT_TICKS, Links, Timer, View};
@@ -19,7 +20,7 @@ pub(crate) struct Ours {
     members: BTreeMap<u64, Member>,
     links: Links<Message>,
     membership: Membership,
-    genesis: LogPoint,
+    genesis: PositionWithDigest,
     boots: u64,
     /// The commands by their body digests.
     payloads: BTreeMap<[u8; 16], u64>,
@@ -30,7 +31,7 @@ struct Member {
     raft: Raft,
     hard_state: HardState,
     /// Entries from index 1 on.
-    heads: Vec<EntryHead>,
+    heads: Vec<EntryMetadata>,
     committed: LogIndex,
 }
 
@@ -38,7 +39,7 @@ impl Ours {
     pub(crate) fn new(size: u64, seed: u64) -> Self {
         let voters = (1..=size).map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
         let membership = Membership::of_voters(voters);
-        let genesis = LogPoint::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
+        let genesis = PositionWithDigest::genesis(ClusterId::from_bytes([1; 16]), GroupId(0), &membership);
         let members = BTreeMap::new();
         let links = Links::default();
         let mut ours = Self { members, links, membership, genesis, boots: seed, payloads: BTreeMap::new() };
@@ -48,7 +49,7 @@ impl Ours {
         ours
     }
 
-    fn boot(&mut self, id: u64, hard_state: HardState, heads: Vec<EntryHead>, committed: LogIndex) {
+    fn boot(&mut self, id: u64, hard_state: HardState, heads: Vec<EntryMetadata>, committed: LogIndex) {
         self.boots = self.boots.wrapping_add(1);
         let mut terms: Vec<Position> = heads.iter().map(|head| head.position).collect();
         terms.dedup_by_key(|position| position.term);
@@ -139,7 +140,7 @@ impl Cluster for Ours {
     }
 
     fn propose(&mut self, id: u64, payload: u64) {
-        let head = BodyHead::of(&payload.to_le_bytes()).expect("eight bytes");
+        let head = BodySizeAndDigest::of(&payload.to_le_bytes()).expect("eight bytes");
         self.payloads.insert(*head.digest.as_bytes(), payload);
         self.step(id, Input::Propose { ticket: ProposalTicket(payload), bodies: vec![head] });
     }
@@ -166,7 +167,7 @@ impl Cluster for Ours {
 
     fn view(&self, id: u64) -> View {
         let member = &self.members[&id];
-        let entry = |head: &EntryHead| {
+        let entry = |head: &EntryMetadata| {
             let payload = match head.kind {
                 EntryKind::Command => Some(self.payloads[head.body_digest.as_bytes()]),
                 EntryKind::Blank | EntryKind::Membership(_) => None,
@@ -182,8 +183,8 @@ impl Cluster for Ours {
     }
 }
 
-fn point_of(head: &EntryHead) -> LogPoint {
-    LogPoint { position: head.position, chain: head.chain }
+fn point_of(head: &EntryMetadata) -> PositionWithDigest {
+    PositionWithDigest { position: head.position, chain: head.chain }
 }
 
 fn config() -> Config {
@@ -194,5 +195,5 @@ fn config() -> Config {
         commit_stall_ticks: u32::MAX,
         ..Options::default()
     };
-    Config::new(options).expect("the times fit together").with_timeouts(TimeoutBasis::Configured)
+    Config::new(options).expect("the times fit together").with_timeouts(ElectionTimeoutBasis::Configured)
 }

@@ -1,7 +1,7 @@
 use blockraft_types::{ClusterId, Incarnation, NodeId};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
-use crate::pki::authority::{AUTHORITY_DAYS, Authority, IssueError, Validity};
+use crate::pki::authority::{AUTHORITY_DAYS, Authority, CertificateValidity, IssueCertificateError};
 use crate::subject::Subject;
 
 const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);
@@ -33,7 +33,7 @@ fn a_stored_authority_of_any_key_type_issues_and_gets_a_successor() {
     for algorithm in [&PKCS_ECDSA_P256_SHA256, &PKCS_ECDSA_P384_SHA384, &PKCS_ED25519] {
         let generate = || {
             let key = KeyPair::generate_for(algorithm).unwrap();
-            Authority::with_key(CLUSTER, key, Validity::starting_now(AUTHORITY_DAYS)).unwrap()
+            Authority::with_key(CLUSTER, key, CertificateValidity::starting_now(AUTHORITY_DAYS)).unwrap()
         };
         let stored = generate();
         let other = generate();
@@ -55,7 +55,7 @@ fn an_authority_issues_nothing_for_another_cluster() {
     let other = ClusterId::from_bytes([2; 16]);
     let refused = Authority::generate(CLUSTER).unwrap().issue(&node(other)).map(|_| ());
     assert!(
-        matches!(refused, Err(IssueError::OtherCluster { authority, subject }) if (authority, subject) == (CLUSTER, other))
+        matches!(refused, Err(IssueCertificateError::OtherCluster { authority, subject }) if (authority, subject) == (CLUSTER, other))
     );
 }
 
@@ -80,7 +80,7 @@ fn a_successor_is_read_back_from_its_texts_with_what_it_was_told() {
     assert!(new.has_predecessor());
     let (by_old, by_new) = (old.issue(&node(CLUSTER)).unwrap(), new.issue(&node(CLUSTER)).unwrap());
     assert_eq!((new.has_issued(&by_old), new.has_issued(&by_new)), (false, true));
-    assert!(matches!(new.succeed(), Err(IssueError::Succeeding { cluster: CLUSTER })));
+    assert!(matches!(new.succeed(), Err(IssueCertificateError::Succeeding { cluster: CLUSTER })));
 
     new.drop_predecessor();
     let new = Authority::from_pem(CLUSTER, new.certificate_pem(), &new.key_pem()).unwrap();
@@ -105,7 +105,7 @@ fn a_successor_whose_key_is_lost_is_forgotten_by_the_next_one() {
 fn a_successor_ends_later_even_within_one_second_or_after_a_clock_that_was_ahead() {
     let end = |authority: &Authority| authority.issue(&node(CLUSTER)).unwrap().authority_validity().unwrap().until;
     for days in [AUTHORITY_DAYS, AUTHORITY_DAYS + 400] {
-        let old = Authority::generate_for(CLUSTER, Validity::starting_now(days)).unwrap();
+        let old = Authority::generate_for(CLUSTER, CertificateValidity::starting_now(days)).unwrap();
         let mut new = old.succeed().unwrap();
         new.drop_predecessor();
         assert!(end(&old) < end(&new), "{days}");

@@ -1,6 +1,6 @@
 use super::*;
 
-fn pieces(files: InputFiles, chunk: Option<u64>) -> Vec<Result<FilePiece, PieceError>> {
+fn pieces(files: InputFiles, chunk: Option<u64>) -> Vec<Result<FilePiece, FileToBlockError>> {
     let mut pieces = Vec::new();
     let read = read(files, chunk, HashCode::Sha2_256, |piece| {
         pieces.push(piece);
@@ -39,7 +39,7 @@ fn a_directory_needs_the_word_and_is_walked_in_order() {
     }
     let path = dir.path().to_owned();
     let refused = find(std::slice::from_ref(&path), false).unwrap_err();
-    assert_eq!(refused.exit, crate::exit::Exit::Usage);
+    assert_eq!(refused.exit, crate::exit::CliExitCode::Usage);
     let found = pieces(find(&[path], true).unwrap(), None);
     let names: Vec<_> = found.into_iter().map(|piece| piece.unwrap().block.bytes().to_vec()).collect();
     assert_eq!(names, [b"a".to_vec(), b"c".to_vec(), b"b/1".to_vec(), b"b/2".to_vec()]);
@@ -65,7 +65,7 @@ fn below_a_directory_links_to_files_are_followed_and_what_is_left_out_is_named()
     let [photo, broken, dir] = found.try_into().unwrap();
     assert_eq!(photo.unwrap().block.bytes().as_ref(), b"photo");
     for (left_out, name) in [(broken, "album/b"), (dir, "album/c")] {
-        let Err(error @ PieceError::NoFile { .. }) = left_out else { panic!("{name} was put") };
+        let Err(error @ FileToBlockError::NoFile { .. }) = left_out else { panic!("{name} was put") };
         assert!(error.source_name().ends_with(name), "{error:?}");
     }
 }

@@ -8,7 +8,7 @@ use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, PackId};
 use blockraft_node_core::packs::manifest;
-use blockraft_objects::{MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
@@ -21,7 +21,7 @@ use crate::backup::repository::{
 /// Refuses writes, and removes the `doomed` objects before a chosen read.
 #[derive(Debug)]
 struct Living {
-    store: MemoryObjects,
+    store: MemoryObjectStore,
     doomed: Vec<String>,
     reads_left: Mutex<i64>,
 }
@@ -54,8 +54,8 @@ impl ObjectStore for Living {
 }
 
 /// A prefix with two checkpoints. Returns the newer one, and the objects that it doesn't need.
-async fn prefix() -> (MemoryObjects, BackupManifest, Vec<String>) {
-    let store = MemoryObjects::new();
+async fn prefix() -> (MemoryObjectStore, BackupManifest, Vec<String>) {
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(1..4);
     repository(&store).create(&mut cluster).await.unwrap();
     let mut doomed: Vec<String> = objects(&store, "").await.into_keys().collect();
@@ -134,7 +134,7 @@ async fn a_pack_that_a_checkpoint_needs_is_missed() {
 
 #[tokio::test]
 async fn the_only_prefix_with_a_checkpoint_stands_for_a_store_without_backups() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let put = async |prefix: &str, key: &str| store.put(&format!("{prefix}/{key}"), "?".into()).await.unwrap();
     let find = async || repository(&store).find_cluster_prefix().await;
     let [first, second] =

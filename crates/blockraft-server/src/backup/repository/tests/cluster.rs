@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 use blockraft_catalog::{BatchLimits, Catalog, Command, MemoryTable, batch};
 use blockraft_files::StoreAccess;
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_types::{
-    BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, NodeId, Position, Term,
+    BodyDigest, ChainDigest, ClusterId, Entry, EntryKind, EntryMetadata, GroupId, NodeId, Position, Term,
 };
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use crate::backup::repository::source::SwarmKey;
 use crate::backup::repository::{
-    BackupError, BackupManifest, BackupSource, ErrorSource, OnMissingBlocks, Repository, SourcePage,
+    BackupError, BackupManifest, BackupSource, BackupSourcePage, ErrorSource, OnMissingBlocks, Repository,
 };
 
 pub(super) struct Cluster {
@@ -98,7 +98,7 @@ impl Cluster {
         let body = batch::encode([command], BatchLimits::default()).unwrap();
         let position = Position { term: Term(1), index: state.position.index.next() };
         let head =
-            EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+            EntryMetadata::chained(state.chain, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
         self.catalog.apply(&[Entry { head, body }], |_| None).unwrap();
     }
 }
@@ -118,7 +118,7 @@ impl BackupSource for Cluster {
         (secrets.into_iter().map(|secret| SwarmKey::new("site".to_owned(), NodeId(1), secret)).collect(), missing)
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
+    async fn page(&mut self, number: u64) -> Result<BackupSourcePage, ErrorSource> {
         if number == 0 {
             self.pages = self.catalog.reader().export()?.dump().map(|page| page.unwrap().encode()).collect();
             self.pages.pop_if(|_| self.omits_records);
@@ -126,11 +126,11 @@ impl BackupSource for Cluster {
             self.delete(doomed);
         } else if self.dumps_to_lose > 0 {
             self.dumps_to_lose -= 1;
-            return Ok(SourcePage::Lost);
+            return Ok(BackupSourcePage::Lost);
         } else if let Some(meanwhile) = self.meanwhile.get_mut().take() {
             meanwhile.await;
         }
-        Ok(self.pages.get(number as usize).cloned().map_or(SourcePage::End, SourcePage::Next))
+        Ok(self.pages.get(number as usize).cloned().map_or(BackupSourcePage::End, BackupSourcePage::Next))
     }
 
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource> {
@@ -138,13 +138,13 @@ impl BackupSource for Cluster {
     }
 }
 
-pub(super) fn repository(store: &MemoryObjects) -> Repository {
+pub(super) fn repository(store: &MemoryObjectStore) -> Repository {
     Repository::new(Arc::new(store.clone()))
 }
 
 /// The names of the blocks that a restore yields.
 pub(super) async fn restored(
-    store: &MemoryObjects,
+    store: &MemoryObjectStore,
     BackupManifest { id, .. }: &BackupManifest,
 ) -> Result<Vec<Multihash>, BackupError> {
     let repository = repository(store);
@@ -154,14 +154,14 @@ pub(super) async fn restored(
     Ok(page.entries.iter().map(|listed| listed.multihash).collect())
 }
 
-pub(super) async fn objects(store: &MemoryObjects, prefix: &str) -> BTreeMap<String, Bytes> {
+pub(super) async fn objects(store: &MemoryObjectStore, prefix: &str) -> BTreeMap<String, Bytes> {
     let read =
         async |info: blockraft_objects::ObjectInfo| Ok((info.key.clone(), store.get(&info.key, 0..info.len).await?));
     store.list(prefix).and_then(read).try_collect().await.unwrap()
 }
 
-pub(super) async fn copy_of(store: &MemoryObjects) -> MemoryObjects {
-    let copy = MemoryObjects::new();
+pub(super) async fn copy_of(store: &MemoryObjectStore) -> MemoryObjectStore {
+    let copy = MemoryObjectStore::new();
     for (key, bytes) in objects(store, "").await {
         copy.put(&key, bytes).await.unwrap();
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
 use blockraft_node_core::packs::layout::PackId;
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
@@ -20,7 +20,7 @@ fn flipped(bytes: &[u8]) -> Bytes {
 
 #[tokio::test]
 async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexes() {
-    let intact = MemoryObjects::new();
+    let intact = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..20);
     let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
     let other = repository(&intact).create(&mut cluster).await.unwrap().backup;
@@ -47,7 +47,7 @@ async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexe
 
 #[tokio::test]
 async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
-    let intact = MemoryObjects::new();
+    let intact = MemoryObjectStore::new();
     let mut cluster = Cluster::with([1]);
     let first = repository(&intact).create(&mut cluster).await.unwrap().backup;
     let older = objects(&intact, "").await;
@@ -70,7 +70,7 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
 #[tokio::test]
 async fn of_two_copies_the_intact_one_is_read_and_kept() {
     for twin in [PackId(0), PackId(u128::MAX)] {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut cluster = Cluster::with(1..4);
         let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
         let (key, pack) = objects(&store, "packs").await.pop_first().unwrap();
@@ -90,7 +90,7 @@ async fn of_two_copies_the_intact_one_is_read_and_kept() {
 
 #[tokio::test]
 async fn a_repair_finds_the_blocks_of_a_pack_that_was_put_back() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(1..4);
     let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
     let (key, pack) = objects(&store, "packs").await.pop_first().unwrap();

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_files::StoreAccess;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, read};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, SECRET, copy_of, objects, repository};
 use crate::backup::repository::{BackupError, OnMissingBlocks, Repository, RetentionPolicy, VerifyDepth};
 
-async fn opened(store: &MemoryObjects, key: &EncryptionKey) -> Repository {
+async fn opened(store: &MemoryObjectStore, key: &EncryptionKey) -> Repository {
     repository(store).with_key(Some(key.clone())).await.unwrap()
 }
 
@@ -41,7 +41,7 @@ fn flipped(bytes: &[u8], index: usize) -> Bytes {
 
 #[tokio::test]
 async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped_or_altered() {
-    let intact = MemoryObjects::new();
+    let intact = MemoryObjectStore::new();
     let key = EncryptionKey::generate();
     let mut cluster = Cluster::with(8..16);
     let id = opened(&intact, &key).await.create(&mut cluster).await.unwrap().backup.id;
@@ -83,7 +83,7 @@ async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped
 
 #[tokio::test]
 async fn encrypted_backups_are_incremental_and_can_be_repaired_and_pruned() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let key = EncryptionKey::generate();
     let mut cluster = Cluster::with(1..6);
     opened(&store, &key).await.create(&mut cluster).await.unwrap();
@@ -104,8 +104,8 @@ async fn encrypted_backups_are_incremental_and_can_be_repaired_and_pruned() {
 
 #[tokio::test]
 async fn a_wrong_missing_or_needless_key_is_refused() {
-    let clear = MemoryObjects::new();
-    let encrypted = MemoryObjects::new();
+    let clear = MemoryObjectStore::new();
+    let encrypted = MemoryObjectStore::new();
     let mut cluster = Cluster::with([1]);
     let key = EncryptionKey::generate();
     let other = EncryptionKey::generate();
@@ -131,14 +131,14 @@ async fn a_wrong_missing_or_needless_key_is_refused() {
     let listing = opened(&encrypted, &key).await.list().await.unwrap();
     assert_eq!((listing.backups.len(), listing.unreadable.len()), (0, 1));
 
-    let of_cluster = MemoryObjects::new();
+    let of_cluster = MemoryObjectStore::new();
     of_cluster.put(CLUSTER_MARKER, "\n".into()).await.unwrap();
     assert!(matches!(repository(&of_cluster).with_key(Some(key)).await, Err(BackupError::NotEncrypted)));
 }
 
 #[tokio::test]
 async fn the_chunks_before_a_damaged_one_are_still_read() {
-    let inner = MemoryObjects::new();
+    let inner = MemoryObjectStore::new();
     let chunk = 64_usize << 10;
     let store = EncryptedObjects::new(Arc::new(inner.clone()), EncryptionKey::generate());
     store.put("pack", vec![0; chunk + 5].into()).await.unwrap();

@@ -2,27 +2,28 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_files::dag::car::CarOptions;
-use blockraft_files::{HashOnly, import};
+use blockraft_files::{DiscardingBlockAccess, import};
 use blockraft_node_core::packs::manifest;
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
 use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn packs_are_car_files() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut blocks = 0;
     repository(&store).create(&mut Cluster::with(0..20)).await.unwrap();
     for pack in objects(&store, "packs").await.values() {
-        blocks += import(&HashOnly, &pack[..], CarOptions::default(), &|_| ()).await.unwrap().written.blocks();
+        blocks +=
+            import(&DiscardingBlockAccess, &pack[..], CarOptions::default(), &|_| ()).await.unwrap().written.blocks();
     }
     assert_eq!(blocks, 20);
 }
 
 #[tokio::test]
 async fn a_newer_format_is_not_taken_for_damage() {
-    let intact = MemoryObjects::new();
+    let intact = MemoryObjectStore::new();
     let backup = repository(&intact).create(&mut Cluster::with([1])).await.unwrap().backup;
     let index = objects(&intact, "indexes").await.pop_first().unwrap().0;
     let newer_index = [&[2], Multihash::of(HashCode::Sha2_256, &[2]).digest()].concat();

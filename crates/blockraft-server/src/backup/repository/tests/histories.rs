@@ -2,16 +2,16 @@
 
 use blockraft_node_core::packs::forks::{adoption_key, fork_key};
 use blockraft_node_core::packs::manifest::{self, id};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
 use crate::backup::repository::tests::intact::store_catalog;
-use crate::backup::repository::{IntactSearchOptions, VerifyDepth};
+use crate::backup::repository::{IntactBackupSearchOptions, VerifyDepth};
 
 /// A prefix with a state for each time and epoch, and a notice for each continued state and new epoch. States with even
 /// times are checkpoints, and the others are restore points.
-async fn prefix(states: &[(u64, u32)], forks: &[((u64, u32), u32)]) -> MemoryObjects {
-    let store = MemoryObjects::new();
+async fn prefix(states: &[(u64, u32)], forks: &[((u64, u32), u32)]) -> MemoryObjectStore {
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([1]);
     let backup = repository(&store).create(&mut cluster).await.unwrap().backup;
     store.delete(&manifest::key(&backup.id)).await.unwrap();
@@ -28,16 +28,19 @@ async fn prefix(states: &[(u64, u32)], forks: &[((u64, u32), u32)]) -> MemoryObj
     store
 }
 
-async fn adopt(store: &MemoryObjects, epoch: u32) {
+async fn adopt(store: &MemoryObjectStore, epoch: u32) {
     store.put(&adoption_key(epoch), "\n".into()).await.unwrap();
 }
 
 /// The state that all ways to choose the newest one agree on.
-async fn newest(store: &MemoryObjects) -> String {
+async fn newest(store: &MemoryObjectStore) -> String {
     let repository = repository(store);
     let found = repository.find(None).await.unwrap();
     assert_eq!(repository.find_at(u64::MAX).await.unwrap(), found);
-    assert_eq!(repository.newest_intact(&IntactSearchOptions::default()).await.unwrap().state.as_ref(), Some(&found));
+    assert_eq!(
+        repository.newest_intact(&IntactBackupSearchOptions::default()).await.unwrap().state.as_ref(),
+        Some(&found)
+    );
     assert_eq!(repository.verify(VerifyDepth::Names).await.unwrap().backups.last().unwrap().0, found.id);
     found.id
 }
@@ -56,14 +59,17 @@ async fn a_state_after_an_adopted_fork_is_chosen_only_by_its_id() {
     assert!(!repository.histories().await.unwrap().is_disputed(&id(41, 0)));
     for named in [id(30, 0), id(41, 0)] {
         assert_eq!(repository.find(Some(&named)).await.unwrap().id, named);
-        let search = IntactSearchOptions { up_to: Some(named.clone()), ..IntactSearchOptions::default() };
+        let search = IntactBackupSearchOptions { up_to: Some(named.clone()), ..IntactBackupSearchOptions::default() };
         assert_eq!(repository.newest_intact(&search).await.unwrap().state.unwrap().id, named);
     }
 
     // Damage leads back to the fork, and not into the other history.
     store.put(&manifest::key(&id(20, 7)), "damaged".into()).await.unwrap();
     store.put(&manifest::point_key(&id(23, 7)), "damaged".into()).await.unwrap();
-    assert_eq!(repository.newest_intact(&IntactSearchOptions::default()).await.unwrap().state.unwrap().id, id(10, 0));
+    assert_eq!(
+        repository.newest_intact(&IntactBackupSearchOptions::default()).await.unwrap().state.unwrap().id,
+        id(10, 0)
+    );
 
     // An operator undoes a mistaken adoption by deleting its states.
     store.delete(&manifest::key(&id(20, 7))).await.unwrap();

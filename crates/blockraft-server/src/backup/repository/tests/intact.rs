@@ -1,17 +1,17 @@
 //! The search for the newest intact state, and catalogs that a restore rejects.
 
 use blockraft_node_core::packs::{chunk, manifest};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository};
 use crate::backup::repository::{
-    BackupError, BackupManifest, BackupSource, IntactSearchOptions, OnMissingBlocks, RetentionPolicy, SourcePage,
-    VerifyDepth,
+    BackupError, BackupManifest, BackupSource, BackupSourcePage, IntactBackupSearchOptions, OnMissingBlocks,
+    RetentionPolicy, VerifyDepth,
 };
 
 /// Stores the cluster's catalog without checking it, and returns the manifest: `like`, with another id.
 pub(super) async fn store_catalog(
-    store: &MemoryObjects,
+    store: &MemoryObjectStore,
     cluster: &mut Cluster,
     like: &BackupManifest,
     id: String,
@@ -19,7 +19,7 @@ pub(super) async fn store_catalog(
     let mut state = like.clone();
     state.id = id;
     state.chunks = Vec::new();
-    while let SourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {
+    while let BackupSourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {
         let key = chunk::key(&state.id, state.chunks.len());
         let bytes = chunk::frame(&page);
         state.chunks.push((bytes.len() as u64, manifest::digest(&bytes)));
@@ -30,7 +30,7 @@ pub(super) async fn store_catalog(
 
 #[tokio::test]
 async fn a_catalog_that_a_restore_rejects_fails_create_verify_and_prune() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([1]);
     let repository = repository(&store);
     repository.create(&mut cluster).await.unwrap();
@@ -51,7 +51,7 @@ async fn a_catalog_that_a_restore_rejects_fails_create_verify_and_prune() {
 
 #[tokio::test]
 async fn a_search_skips_exactly_the_points_that_need_a_corrupted_block() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([]);
     let mut points = Vec::new();
     let repository = repository(&store);
@@ -67,13 +67,13 @@ async fn a_search_skips_exactly_the_points_that_need_a_corrupted_block() {
     let (key, pack) = objects(&store, "packs").await.into_iter().find(|(_, pack)| pack.ends_with(&[3; 300])).unwrap();
     store.put(&key, vec![0; pack.len()].into()).await.unwrap();
 
-    let thorough = || IntactSearchOptions { reads_blocks: true, ..IntactSearchOptions::default() };
+    let thorough = || IntactBackupSearchOptions { reads_blocks: true, ..IntactBackupSearchOptions::default() };
     for (search, found, skipped) in [
-        (IntactSearchOptions::default(), points.last(), 0),
+        (IntactBackupSearchOptions::default(), points.last(), 0),
         (thorough(), points.get(1), 2),
-        (IntactSearchOptions { on_missing: OnMissingBlocks::GoOn, ..thorough() }, points.last(), 0),
-        (IntactSearchOptions { up_to: Some(points[2].id.clone()), ..thorough() }, points.get(1), 1),
-        (IntactSearchOptions { beyond: Some(points[1].position), ..thorough() }, None, 2),
+        (IntactBackupSearchOptions { on_missing: OnMissingBlocks::GoOn, ..thorough() }, points.last(), 0),
+        (IntactBackupSearchOptions { up_to: Some(points[2].id.clone()), ..thorough() }, points.get(1), 1),
+        (IntactBackupSearchOptions { beyond: Some(points[1].position), ..thorough() }, None, 2),
     ] {
         let intact = repository.newest_intact(&search).await.unwrap();
         assert_eq!((intact.state.as_ref(), intact.skipped.len()), (found, skipped), "{search:?}");

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use blockraft_objects::{FaultyObjects, MemoryObjects};
+use blockraft_objects::{FaultyObjectStore, MemoryObjectStore};
 
-use crate::backup::repository::inventory::{IndexAccess, PackInventory};
+use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
 use crate::backup::repository::{Repository, RetentionPolicy, VerifyDepth};
 
 /// The stores that `run` leaves after a cut at each request, and without a cut.
-async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Repository)) -> Vec<MemoryObjects> {
+async fn after_each_cut(before: &MemoryObjectStore, mut run: impl AsyncFnMut(Repository)) -> Vec<MemoryObjectStore> {
     let mut stores = Vec::new();
     for (request, lands) in (0..).flat_map(|request| [(request, false), (request, true)]) {
         let store = copy_of(before).await;
-        let faulty = Arc::new(FaultyObjects::new(Arc::new(store.clone())));
+        let faulty = Arc::new(FaultyObjectStore::new(Arc::new(store.clone())));
         faulty.cut_at(request, lands);
-        run(Repository::new(Arc::<FaultyObjects>::clone(&faulty))).await;
+        run(Repository::new(Arc::<FaultyObjectStore>::clone(&faulty))).await;
         let verified = repository(&store).verify(VerifyDepth::Blocks).await.unwrap();
         assert!(
             verified.damaged.is_empty() && verified.backups.iter().all(|(_, result)| result.is_ok()),
@@ -30,13 +30,13 @@ async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Reposit
     stores
 }
 
-async fn copies(store: &MemoryObjects) -> u64 {
-    PackInventory::load(&repository(store).store, IndexAccess::Read).await.unwrap().copies.count
+async fn copies(store: &MemoryObjectStore) -> u64 {
+    PackInventory::load(&repository(store).store, RebuiltIndexPolicy::Read).await.unwrap().copies.count
 }
 
 #[tokio::test]
 async fn a_killed_backup_leaves_earlier_ones_whole_and_the_next_copies_nothing_twice() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..15);
     let first = repository(&store).create(&mut cluster).await.unwrap().backup;
     let names = cluster.names();
@@ -52,7 +52,7 @@ async fn a_killed_backup_leaves_earlier_ones_whole_and_the_next_copies_nothing_t
 
 #[tokio::test]
 async fn a_killed_prune_leaves_kept_backups_whole_and_the_next_frees_all_space() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..40);
     repository(&store).create(&mut cluster).await.unwrap();
     cluster.delete((0..40).filter(|number| number % 4 != 0 || *number > 30));

@@ -2,14 +2,14 @@
 
 use blockraft_blocks::MemoryStore;
 use blockraft_files::StoreAccess;
-use blockraft_objects::MemoryObjects;
+use blockraft_objects::MemoryObjectStore;
 
 use crate::backup::repository::tests::cluster::{Cluster, block, repository, restored};
 use crate::backup::repository::{BackupError, OnMissingBlocks, RetentionPolicy, VerifyDepth};
 
 #[tokio::test]
 async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_cluster() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..20);
     let repository = repository(&store);
     cluster.lose(4);
@@ -33,7 +33,7 @@ async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_clust
 
 #[tokio::test]
 async fn backups_with_lost_blocks_expire_but_never_push_out_the_last_whole_one() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..5);
     let repository = repository(&store);
     let names = cluster.names();

@@ -9,7 +9,7 @@ use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::PackId;
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_node_core::packs::pack::{self, OpenPack};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::Position;
 use bytes::Bytes;
@@ -101,7 +101,7 @@ fn mutated_keys_of_locks_and_checkpoints_are_reported_as_they_are_stored() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let samples = ["locks/prune-300-0123456789abcdef".to_owned(), format!("ab-0123456789abcdef/points/{ID}")];
     check_parser(&samples, |bytes| {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let key = String::from_utf8_lossy(bytes);
         runtime.block_on(async {
             if store.put(&key, "\n".into()).await.is_err() {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use blockraft_node_core::packs::layout::PackId;
-use blockraft_node_core::packs::manifest::{BackupManifest, RecheckProgress};
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_node_core::packs::manifest::{BackupManifest, PackRecheckProgress};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_objects_age::EncryptionKey;
 use blockraft_types::Position;
 
@@ -14,7 +14,7 @@ use crate::backup::repository::tests::cluster::{Cluster, objects, repository, re
 use crate::backup::repository::{BackupError, RetentionPolicy, VerifyDepth};
 
 /// Changes the last byte of each pack, and returns their number.
-async fn damage_packs(store: &MemoryObjects) -> usize {
+async fn damage_packs(store: &MemoryObjectStore) -> usize {
     let packs = objects(store, "packs").await;
     for (key, bytes) in &packs {
         let mut bytes = bytes.to_vec();
@@ -27,7 +27,7 @@ async fn damage_packs(store: &MemoryObjects) -> usize {
 #[tokio::test]
 async fn the_next_backup_repairs_a_small_repository_whether_encrypted_or_not() {
     for key in [None, Some(EncryptionKey::generate())] {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut cluster = Cluster::with(1..20);
         let repository = repository(&store).with_key(key).await.unwrap();
         assert_eq!(repository.create(&mut cluster).await.unwrap().reread_bytes, 0);
@@ -46,7 +46,7 @@ async fn the_next_backup_repairs_a_small_repository_whether_encrypted_or_not() {
 
 #[tokio::test]
 async fn nightly_backups_repair_a_large_repository_share_by_share() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(8..200);
     cluster.time = Some(DAY_SECONDS);
     let first = repository(&store).create(&mut cluster).await.unwrap().backup;
@@ -66,7 +66,7 @@ async fn nightly_backups_repair_a_large_repository_share_by_share() {
 
 #[tokio::test]
 async fn a_backup_fails_if_a_damaged_block_has_no_copy_in_the_cluster() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([1]);
     repository(&store).create(&mut cluster).await.unwrap();
     damage_packs(&store).await;
@@ -84,7 +84,7 @@ fn many_packs() -> Vec<StoredPack> {
 fn every_pack_is_due_within_thirty_days_and_a_run_reads_only_its_share() {
     let packs = many_packs();
     for (hours, packs_max) in [(1, 6), (24, 102), (120, 502)] {
-        let mut record = RecheckProgress::new(0, 0, u32::MAX - 5);
+        let mut record = PackRecheckProgress::new(0, 0, u32::MAX - 5);
         let mut seen = BTreeSet::new();
         for run in 1..=30 * 24 / hours {
             let (chosen, next) = share(&packs, Some(record), run * hours * 3_600);
@@ -100,7 +100,7 @@ fn every_pack_is_due_within_thirty_days_and_a_run_reads_only_its_share() {
 fn a_wrong_clock_neither_stops_the_rereading_nor_lifts_its_limit() {
     let packs = many_packs();
     for time in [0, 1 << 40, u64::MAX] {
-        let (chosen, record) = share(&packs, Some(RecheckProgress::new(4, 1 << 40, 7)), time);
+        let (chosen, record) = share(&packs, Some(PackRecheckProgress::new(4, 1 << 40, 7)), time);
         assert!((1..=751).contains(&chosen.len()), "{time}: {}", chosen.len());
         assert!(record.number == 5 && record.next > 7, "{record:?}");
     }
@@ -109,7 +109,7 @@ fn a_wrong_clock_neither_stops_the_rereading_nor_lifts_its_limit() {
 #[test]
 fn the_progress_in_a_manifest_has_golden_bytes() {
     let mut backup = BackupManifest::new("id".to_owned(), "cluster".to_owned(), 300, Position::ZERO, (0, 0));
-    backup.recheck = Some(RecheckProgress::new(1, 2, 3));
+    backup.recheck = Some(PackRecheckProgress::new(1, 2, 3));
     let bytes = backup.encode();
     assert!(str::from_utf8(&bytes).unwrap().contains(r#","recheck":{"number":1,"time":2,"next":3},"format":1}"#));
     assert_eq!(BackupManifest::decode("id", &bytes), Ok(backup));

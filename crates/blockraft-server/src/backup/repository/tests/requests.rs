@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use blockraft_objects::{ErrorKind, FaultyObjects, MemoryObjects, ObjectError, ObjectInfo, ObjectStore};
+use blockraft_objects::{ErrorKind, FaultyObjectStore, MemoryObjectStore, ObjectError, ObjectInfo, ObjectStore};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
@@ -19,7 +19,7 @@ use crate::backup::repository::{BackupError, OutageRetry, Repository, RetentionP
 #[tokio::test(start_paused = true)]
 async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
     for first in 0.. {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut cluster = Cluster::with(0..3);
         let reports = Arc::new(Mutex::new(0));
         let mut numbers = 0..;
@@ -47,7 +47,7 @@ async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
 #[tokio::test(start_paused = true)]
 async fn only_an_outage_is_waited_for_and_only_until_the_limit() {
     for (error, waited) in [(ObjectError::outage("busy"), 60), (ObjectError::new(ErrorKind::Unavailable, "full"), 0)] {
-        let line = line(&MemoryObjects::new(), move |_, _| Some(error.clone()));
+        let line = line(&MemoryObjectStore::new(), move |_, _| Some(error.clone()));
         let start = Instant::now();
         assert!(OutageRetry::new(MINUTE, |_, _| ()).around(line).put("x", "1".into()).await.is_err());
         assert_eq!(start.elapsed().as_secs(), waited);
@@ -56,7 +56,7 @@ async fn only_an_outage_is_waited_for_and_only_until_the_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_listing_that_begins_again_shows_each_object_once() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut numbers = 0..;
     for key in ["a", "b", "c"] {
         store.put(key, "1".into()).await.unwrap();
@@ -68,7 +68,7 @@ async fn a_listing_that_begins_again_shows_each_object_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut is_broken = false;
     let id = repository(&store).create(&mut Cluster::with([1])).await.unwrap().backup.id;
     let line = line(&store, move |verb, key| match verb {
@@ -83,7 +83,7 @@ async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
 
 #[tokio::test(start_paused = true)]
 async fn a_long_backup_needs_no_right_to_delete() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..10);
     *cluster.meanwhile.lock() = Some(advance(2 * MINUTE).then(|()| advance(2 * MINUTE)).boxed());
     let line = line(&store, |verb, _| (verb == "delete").then(|| ObjectError::new(ErrorKind::Refused, "denied")));
@@ -93,7 +93,7 @@ async fn a_long_backup_needs_no_right_to_delete() {
 
 #[tokio::test]
 async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage_or_a_refusal() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(1..4);
     repository(&store).create(&mut cluster).await.unwrap();
     let (pack, _) = objects(&store, "packs").await.pop_first().unwrap();
@@ -116,7 +116,7 @@ async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage_o
 
 #[tokio::test]
 async fn a_lock_of_tomorrow_ages_from_its_first_sight() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     store.put(&format!("locks/prune-{}-0123456789abcdef", now() + 86_400), "\n".into()).await.unwrap();
     for _ in 0..2 {
         assert!(matches!(repository(&store).create(&mut Cluster::with([1])).await, Err(BackupError::Locked { .. })));
@@ -129,9 +129,9 @@ async fn a_lock_of_tomorrow_ages_from_its_first_sight() {
 
 #[tokio::test]
 async fn small_blocks_that_are_read_one_by_one_share_requests() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     repository(&store).create(&mut Cluster::with(0..60)).await.unwrap();
-    let counted = Arc::new(FaultyObjects::new(Arc::new(store)));
+    let counted = Arc::new(FaultyObjectStore::new(Arc::new(store)));
     let blocks = Repository::new(counted.clone()).blocks().await.unwrap();
     let before = counted.requests();
     for block in (0..60).map(block) {
@@ -142,16 +142,16 @@ async fn small_blocks_that_are_read_one_by_one_share_requests() {
 
 /// A store whose requests, and listed objects, fail as a rule on verb and key says.
 #[derive(Clone)]
-struct Line(MemoryObjects, Arc<Mutex<Rule>>);
+struct Line(MemoryObjectStore, Arc<Mutex<Rule>>);
 
 type Rule = dyn FnMut(&str, &str) -> Option<ObjectError> + Send;
 
-fn line(store: &MemoryObjects, rule: impl FnMut(&str, &str) -> Option<ObjectError> + Send + 'static) -> Arc<Line> {
+fn line(store: &MemoryObjectStore, rule: impl FnMut(&str, &str) -> Option<ObjectError> + Send + 'static) -> Arc<Line> {
     Arc::new(Line(store.clone(), Arc::new(Mutex::new(rule))))
 }
 
 impl Line {
-    fn pass(&self, verb: &str, key: &str) -> Result<&MemoryObjects, ObjectError> {
+    fn pass(&self, verb: &str, key: &str) -> Result<&MemoryObjectStore, ObjectError> {
         self.1.lock()(verb, key).map_or(Ok(&self.0), Err)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_node_core::packs::manifest;
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use blockraft_types::{LogIndex, Position, Term};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
@@ -65,7 +65,7 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
         let expected = if is_one_history { vec!["1", "2"] } else { vec!["1"] };
         assert_eq!(removed(&rule.across_restores(), &backups), expected, "{backups:?}");
 
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         for mut backup in backups {
             backup.id = manifest::id(backup.time, 0);
             store.put(&manifest::key(&backup.id), backup.encode()).await.unwrap();
@@ -79,7 +79,7 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
 
 #[tokio::test]
 async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([]);
     let mut ids = Vec::new();
     let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();
@@ -111,7 +111,7 @@ async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
 
 #[tokio::test]
 async fn a_key_that_a_restore_left_out_does_not_count_as_deleted() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([]);
     let mut backups = Vec::new();
     let repository = repository(&store).with_key(Some(EncryptionKey::generate())).await.unwrap();

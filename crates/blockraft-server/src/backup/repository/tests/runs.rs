@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_objects::{MemoryObjects, ObjectStore};
+use blockraft_objects::{MemoryObjectStore, ObjectStore};
 use futures::FutureExt;
 
 use crate::backup::repository::prune::is_own;
@@ -11,7 +11,7 @@ use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn a_backup_copies_only_new_blocks_and_each_backup_keeps_its_state() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..40);
     let first = repository(&store).create(&mut cluster).await.unwrap();
     let before = cluster.names();
@@ -30,7 +30,7 @@ async fn a_backup_copies_only_new_blocks_and_each_backup_keeps_its_state() {
 
 #[tokio::test]
 async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_copies() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with(0..20);
     cluster.dumps_to_lose = 1;
     cluster.doomed = vec![3, 4];
@@ -44,7 +44,7 @@ async fn a_lost_dump_or_a_vanished_block_leads_to_a_newer_state_without_second_c
 #[tokio::test]
 async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_early() {
     const DAY: u64 = 86_400;
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([]);
     let mut ids = Vec::new();
     for day in [90, 100, 105, 108, 110] {
@@ -63,7 +63,7 @@ async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_earl
 
 #[tokio::test]
 async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut cluster = Cluster::with([]);
     let mut ids = Vec::new();
     for (number, id) in [(1, 1), (2, 2), (3, 2), (4, 2)] {
@@ -102,7 +102,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
 #[tokio::test(start_paused = true)]
 async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_manifest() {
     for (breaks, renewals) in [(false, 0), (false, 3), (true, 0), (true, 3)] {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut cluster = Cluster::with(0..10);
         let first = repository(&store).create(&mut cluster).await.unwrap().backup;
         let pruner = if breaks { repository(&store).breaking_locks() } else { repository(&store) };
@@ -131,7 +131,7 @@ async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_ma
 #[tokio::test]
 async fn a_backup_yields_to_a_prune_until_its_lock_is_old() {
     for (age, is_locked) in [(0, true), (601, false)] {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         store
             .put(
                 &format!("locks/prune-{}-0123456789abcdef", crate::backup::repository::clock::now() - age),
@@ -147,7 +147,7 @@ async fn a_backup_yields_to_a_prune_until_its_lock_is_old() {
 
 #[tokio::test]
 async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over() {
-    let store = MemoryObjects::new();
+    let store = MemoryObjectStore::new();
     let mut further = repository(&store).create(&mut Cluster::with(0..9)).await.unwrap().backup;
     further.time -= 60;
     store.put(&blockraft_node_core::packs::manifest::key(&further.id), further.encode()).await.unwrap();
@@ -167,7 +167,7 @@ async fn a_new_bootstrap_neither_prunes_nor_hides_the_backups_before_it() {
         (None, Some(101), true),
         (None, Some(1 << 52), false),
     ] {
-        let store = MemoryObjects::new();
+        let store = MemoryObjectStore::new();
         let mut cluster = Cluster::with([]);
         let mut ids = Vec::new();
         for (time, bootstrap) in [(100, old), (101, new), (102, new)] {

@@ -39,9 +39,9 @@ fn each_outcome_is_some_commands_or_says_that_none_was_carried_out() {
 fn a_put_never_comes_to_what_a_delete_does() {
     let outcomes = [Outcome::Deleted, Outcome::Absent, Outcome::HeldByPin];
     for outcome in outcomes {
-        assert_eq!(PutOutcome::try_from(outcome), Err(ForeignOutcome { outcome }));
+        assert_eq!(PutOutcome::try_from(outcome), Err(MismatchedCommandOutcome { outcome }));
         assert_eq!(DeleteOutcome::try_from(outcome).map(Outcome::from), Ok(outcome));
     }
     let outcome = Outcome::Created;
-    assert_eq!(DeleteOutcome::try_from(outcome), Err(ForeignOutcome { outcome }));
+    assert_eq!(DeleteOutcome::try_from(outcome), Err(MismatchedCommandOutcome { outcome }));
 }

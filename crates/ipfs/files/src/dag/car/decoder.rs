@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::input::InputBuffer;
 use crate::dag::dag_cbor;
-use crate::dag::foreign::{ForeignCid, cid_length};
+use crate::dag::foreign::{UnsupportedHashCid, cid_length};
 use crate::dag::value::{DecodeValueError, Value};
 
 /// A CAR decoder without I/O: the caller pushes bytes as they arrive, and takes out the header and the sections.
@@ -178,7 +178,7 @@ pub enum CarProblem {
     #[error("the root {cid} has a hash function that isn't supported here; export another root")]
     ForeignRoot {
         /// The root.
-        cid: ForeignCid,
+        cid: UnsupportedHashCid,
     },
     /// A version other than 1 and 2, or other than 1 inside of version 2.
     #[error("CAR version {version} isn't supported here; export the file as version 1")]
@@ -235,10 +235,10 @@ pub enum CarPart {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DecoderState {
     HeaderLength {
-        container: HeaderContainer,
+        container: CarHeaderContainer,
     },
     Header {
-        container: HeaderContainer,
+        container: CarHeaderContainer,
         start: u64,
         length: usize,
     },
@@ -260,7 +260,7 @@ enum DecoderState {
 
 /// The container in which a header appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum HeaderContainer {
+enum CarHeaderContainer {
     File,
     V2,
 }
@@ -276,7 +276,7 @@ impl CarDecoder {
     /// A decoder at the beginning of a file.
     #[must_use]
     pub fn new(options: CarOptions) -> Self {
-        let state = DecoderState::HeaderLength { container: HeaderContainer::File };
+        let state = DecoderState::HeaderLength { container: CarHeaderContainer::File };
         Self {
             options,
             input: InputBuffer::default(),
@@ -356,12 +356,12 @@ impl CarDecoder {
                         DecodedHeader::V1 { roots } => {
                             self.state = DecoderState::SectionLength;
                             let version = match container {
-                                HeaderContainer::File => CarVersion::V1,
-                                HeaderContainer::V2 => CarVersion::V2,
+                                CarHeaderContainer::File => CarVersion::V1,
+                                CarHeaderContainer::V2 => CarVersion::V2,
                             };
                             return Ok(Some(CarItem::Header(CarHeader { version, roots })));
                         }
-                        DecodedHeader::V2 if container == HeaderContainer::V2 => {
+                        DecodedHeader::V2 if container == CarHeaderContainer::V2 => {
                             return Err(at(start, CarProblem::Version { version: 2 }));
                         }
                         DecodedHeader::V2 => self.state = DecoderState::Frame { start: self.input.offset() },
@@ -377,7 +377,7 @@ impl CarDecoder {
                     self.state = DecoderState::Gap { data_start };
                 }
                 DecoderState::Gap { data_start } => match data_start - self.input.offset() {
-                    0 => self.state = DecoderState::HeaderLength { container: HeaderContainer::V2 },
+                    0 => self.state = DecoderState::HeaderLength { container: CarHeaderContainer::V2 },
                     missing if self.input.take_some(missing).is_none() => return Ok(None),
                     _ => {}
                 },

@@ -1,6 +1,6 @@
 //! Hashes sections of a CAR file, many at once.
 
-use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Cid, CidTarget};
 use thiserror::Error;
 
@@ -15,7 +15,7 @@ pub struct VerifySectionError {
     /// The CID that the file claims for the block.
     pub cid: Box<Cid>,
     /// The verification error, with the actual hash of the bytes.
-    pub source: VerifyError,
+    pub source: BlockVerifyError,
 }
 
 /// Hashes the bytes of all `sections`, many at a time with SIMD, and returns the blocks in order.
@@ -38,7 +38,7 @@ pub fn verify_sections(sections: Vec<CarSection>) -> Result<Vec<(Cid, Block)>, V
             CidTarget::Inline(inline) if *inline == bytes => {}
             CidTarget::Inline(_) => {
                 wrong_inline =
-                    Some(VerifySectionError { offset, cid: cid.into(), source: VerifyError::InlineMismatch });
+                    Some(VerifySectionError { offset, cid: cid.into(), source: BlockVerifyError::InlineMismatch });
                 break;
             }
         }

@@ -10,7 +10,7 @@ use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::hamt::{HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::{DirectoryMeasure, NamedBlock, Profile};
+use crate::dag::profile::{BlockWithCid, DirectorySizeMethod, UnixFsProfile};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::UnixFsOptions;
 
@@ -18,13 +18,13 @@ use crate::dag::unixfs_options::UnixFsOptions;
 ///
 /// ```
 /// use blockraft_files::dag::directory::DirectoryBuilder;
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let empty = DirectoryBuilder::new(Profile::default()).finish()?;
+/// let empty = DirectoryBuilder::new(UnixFsProfile::default()).finish()?;
 /// assert_eq!(empty.cid.to_string(), "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
 ///
-/// let mut parent = DirectoryBuilder::new(Profile::default());
+/// let mut parent = DirectoryBuilder::new(UnixFsProfile::default());
 /// parent.add(empty.into_entry("a directory"))?;
 /// assert_eq!(parent.finish()?.blocks.len(), 1);
 /// # Ok(())
@@ -39,9 +39,9 @@ pub struct DirectoryBuilder {
 
 /// The blocks of a directory or symlink, and the root's CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BuiltNode {
+pub struct BuiltUnixFsNode {
     /// The blocks, the root last, without the blocks of the entries and without inlined blocks.
-    pub blocks: Vec<NamedBlock>,
+    pub blocks: Vec<BlockWithCid>,
     /// The root.
     pub cid: Cid,
     /// Bytes of all blocks, with the blocks of the entries.
@@ -63,7 +63,7 @@ pub enum BuildDirectoryError {
 impl DirectoryBuilder {
     /// A directory without entries.
     #[must_use]
-    pub const fn new(profile: Profile) -> Self {
+    pub const fn new(profile: UnixFsProfile) -> Self {
         Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
@@ -99,7 +99,7 @@ impl DirectoryBuilder {
     /// # Errors
     ///
     /// [`BuildDirectoryError`] for names made to collide.
-    pub fn finish(self) -> Result<BuiltNode, BuildDirectoryError> {
+    pub fn finish(self) -> Result<BuiltUnixFsNode, BuildDirectoryError> {
         let Self { unixfs_options, metadata, entries } = self;
         let profile = unixfs_options.profile;
         let has_few = unixfs_options.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
@@ -116,38 +116,38 @@ impl DirectoryBuilder {
             let data = Some(metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode().into());
             let bytes = PbNode { links: entries.iter().map(link).collect(), data }.encode();
             let fits = match profile.directory_measure {
-                DirectoryMeasure::NamesAndCids => true,
-                DirectoryMeasure::Block => bytes.len() <= profile.directory_bytes_max,
+                DirectorySizeMethod::NamesAndCids => true,
+                DirectorySizeMethod::Block => bytes.len() <= profile.directory_bytes_max,
             };
             if fits {
                 // Sizes may come from untrusted blocks, so a sum above 64 bits must not panic.
                 let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
-                return Ok(BuiltNode::single(&unixfs_options, bytes, below));
+                return Ok(BuiltUnixFsNode::single(&unixfs_options, bytes, below));
             }
         }
         let mut blocks = Vec::new();
         let entries = entries.into_iter().map(|(name, (cid, total_size))| Entry { name, cid, total_size });
         let TrieRoot { cid, total_size } = HamtBuilder::build(&unixfs_options, metadata, entries, &mut blocks)
             .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
-        Ok(BuiltNode { blocks, cid, total_size })
+        Ok(BuiltUnixFsNode { blocks, cid, total_size })
     }
 }
 
 /// Makes a symbolic link. The target is not checked, and may lead anywhere.
 #[must_use]
-pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
+pub fn symlink(profile: &UnixFsProfile, target: impl Into<Bytes>) -> BuiltUnixFsNode {
     symlink_with(&UnixFsOptions::new(*profile), target, Metadata::NONE)
 }
 
 /// As [`symlink`], with more options and a modification time. As in Kubo, a link has no mode.
 #[must_use]
-pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
+pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltUnixFsNode {
     let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
     let node = PbNode { links: Vec::new(), data: Some(message.encode().into()) };
-    BuiltNode::single(unixfs_options, node.encode(), 0)
+    BuiltUnixFsNode::single(unixfs_options, node.encode(), 0)
 }
 
-impl BuiltNode {
+impl BuiltUnixFsNode {
     /// The entry for this node in its parent directory.
     #[must_use]
     pub fn into_entry(self, name: impl Into<Bytes>) -> Entry {

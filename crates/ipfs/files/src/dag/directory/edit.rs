@@ -5,7 +5,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::dag::dag_pb::{NodeWriter, visit_links};
-use crate::dag::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
+use crate::dag::directory::builder::{BuildDirectoryError, BuiltUnixFsNode, DirectoryBuilder};
 use crate::dag::directory::reader::{DecodedDirectory, Listing, ReadDirectoryError, entry, plain_metadata};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::hamt::{HamtBucket, HamtBuilder, Shard, ShardPosition, TrieRoot};
@@ -101,7 +101,7 @@ impl DirectoryEdit {
     /// # Errors
     ///
     /// [`EditDirectoryError`] at the first bad node.
-    pub fn step(&mut self) -> Result<Step<BuiltNode>, EditDirectoryError> {
+    pub fn step(&mut self) -> Result<Step<BuiltUnixFsNode>, EditDirectoryError> {
         if self.entry.is_some() && !is_safe_name(&self.name) {
             return Err(UnsafeName { name: self.name.clone() }.into());
         }
@@ -165,7 +165,7 @@ impl DirectoryEdit {
 
     /// Copies the links with the change in one pass, which saves collecting, sorting and measuring them. `None` unless they
     /// are as the builder would leave them, and the directory surely stays plain.
-    fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltNode> {
+    fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltUnixFsNode> {
         let mut writer = NodeWriter::with_capacity(old.len() + self.name.len() + SPARE_BYTES);
         let mut links = 0;
         let mut below = 0_u64;
@@ -194,11 +194,11 @@ impl DirectoryEdit {
         // No measure of a directory exceeds the length of its block.
         let fits = bytes.len() <= self.unixfs_options.profile.directory_bytes_max
             && self.unixfs_options.directory_links_max.is_none_or(|links_max| links <= links_max);
-        (visited.is_ok() && is_usual && fits).then(|| BuiltNode::single(&self.unixfs_options, bytes, below))
+        (visited.is_ok() && is_usual && fits).then(|| BuiltUnixFsNode::single(&self.unixfs_options, bytes, below))
     }
 
     /// Rebuilds the directory from `entries`, with the change applied.
-    fn anew(&self, entries: impl Iterator<Item = Entry>) -> Result<BuiltNode, EditDirectoryError> {
+    fn anew(&self, entries: impl Iterator<Item = Entry>) -> Result<BuiltUnixFsNode, EditDirectoryError> {
         let mut builder = DirectoryBuilder::with_unixfs_options(self.unixfs_options).with_metadata(self.metadata);
         for entry in entries.filter(|entry| entry.name != self.name).chain(self.entry.clone()) {
             builder.add(entry)?;
@@ -206,7 +206,7 @@ impl DirectoryEdit {
         Ok(builder.finish()?)
     }
 
-    fn along_the_way(&self) -> Result<BuiltNode, EditDirectoryError> {
+    fn along_the_way(&self) -> Result<BuiltUnixFsNode, EditDirectoryError> {
         let mut blocks = Vec::new();
         let TrieRoot { cid, total_size } = HamtBuilder::change(
             &self.unixfs_options,
@@ -217,7 +217,7 @@ impl DirectoryEdit {
             &mut blocks,
         )
         .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
-        Ok(BuiltNode { blocks, cid, total_size })
+        Ok(BuiltUnixFsNode { blocks, cid, total_size })
     }
 }
 

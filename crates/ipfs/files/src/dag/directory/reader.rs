@@ -18,11 +18,11 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 ///
 /// ```
 /// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryLookup};
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let directory = DirectoryBuilder::new(Profile::default()).finish()?;
+/// let directory = DirectoryBuilder::new(UnixFsProfile::default()).finish()?;
 /// let mut lookup = DirectoryLookup::new(directory.cid.clone(), "notes.txt");
 /// assert_eq!(lookup.step()?, Step::Need(vec![directory.cid]));
 /// lookup.give(&directory.blocks[0].block);
@@ -43,12 +43,12 @@ pub struct DirectoryLookup {
 #[derive(Clone, Debug)]
 pub struct Listing {
     /// The pending items, with the next one on top.
-    stack: Vec<Item>,
+    stack: Vec<DirectoryListingItem>,
     blocks_ahead: usize,
 }
 
 #[derive(Clone, Debug)]
-enum Item {
+enum DirectoryListingItem {
     Entry(Entry),
     Node(WantedBlock, ShardPosition),
 }
@@ -133,7 +133,10 @@ impl Listing {
     /// Lists `directory`.
     #[must_use]
     pub fn new(directory: Cid) -> Self {
-        Self { stack: vec![Item::Node(WantedBlock::new(directory), ShardPosition::ROOT)], blocks_ahead: 1 }
+        Self {
+            stack: vec![DirectoryListingItem::Node(WantedBlock::new(directory), ShardPosition::ROOT)],
+            blocks_ahead: 1,
+        }
     }
 
     /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
@@ -147,8 +150,8 @@ impl Listing {
     pub fn give(&mut self, block: &Block) {
         for item in self.stack.iter_mut().rev().filter(|item| item.is_node()).take(self.blocks_ahead) {
             match item {
-                Item::Node(node, _) => node.give(block),
-                Item::Entry(_) => {}
+                DirectoryListingItem::Node(node, _) => node.give(block),
+                DirectoryListingItem::Entry(_) => {}
             }
         }
     }
@@ -162,25 +165,25 @@ impl Listing {
         loop {
             let (node, position) = match self.stack.pop() {
                 None => return Ok(Step::Ready(None)),
-                Some(Item::Entry(entry)) => return Ok(Step::Ready(Some(entry))),
-                Some(Item::Node(node, position)) => (node, position),
+                Some(DirectoryListingItem::Entry(entry)) => return Ok(Step::Ready(Some(entry))),
+                Some(DirectoryListingItem::Node(node, position)) => (node, position),
             };
             let Some(bytes) = node.bytes() else {
-                self.stack.push(Item::Node(node, position));
+                self.stack.push(DirectoryListingItem::Node(node, position));
                 return Ok(Step::Need(self.missing()));
             };
             match DecodedDirectory::open(node.cid(), bytes, position)?.0 {
                 DecodedDirectory::Plain(links) => {
                     let mut names = BTreeSet::new();
-                    let mut entries: Vec<Item> = Vec::with_capacity(links.len());
+                    let mut entries: Vec<DirectoryListingItem> = Vec::with_capacity(links.len());
                     let unique = links.into_iter().map(entry).filter(|entry| names.insert(entry.name.clone()));
-                    entries.extend(unique.map(Item::Entry));
+                    entries.extend(unique.map(DirectoryListingItem::Entry));
                     self.stack.extend(entries.into_iter().rev());
                 }
                 DecodedDirectory::Shard(shard) => {
                     self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
-                        HamtBucket::Entry(entry) => Item::Entry(entry),
-                        HamtBucket::Shard(cid, position) => Item::Node(WantedBlock::new(cid), position),
+                        HamtBucket::Entry(entry) => DirectoryListingItem::Entry(entry),
+                        HamtBucket::Shard(cid, position) => DirectoryListingItem::Node(WantedBlock::new(cid), position),
                     }));
                 }
             }
@@ -190,14 +193,14 @@ impl Listing {
     fn missing(&self) -> Vec<Cid> {
         let nodes = self.stack.iter().rev().filter(|item| item.is_node()).take(self.blocks_ahead);
         let missing = nodes.filter_map(|item| match item {
-            Item::Node(node, _) => node.bytes().is_none().then(|| node.cid().clone()),
-            Item::Entry(_) => None,
+            DirectoryListingItem::Node(node, _) => node.bytes().is_none().then(|| node.cid().clone()),
+            DirectoryListingItem::Entry(_) => None,
         });
         missing.collect()
     }
 }
 
-impl Item {
+impl DirectoryListingItem {
     const fn is_node(&self) -> bool {
         matches!(self, Self::Node(..))
     }

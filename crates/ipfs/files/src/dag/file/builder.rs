@@ -9,7 +9,7 @@ use crate::dag::chunker::ChunkSplitter;
 use crate::dag::entry::Entry;
 use crate::dag::file::tree::{ChildLink, PartialFileTree};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::{LeafFormat, NamedBlock, Profile};
+use crate::dag::profile::{BlockWithCid, LeafFormat, UnixFsProfile};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
@@ -20,9 +20,9 @@ use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 ///
 /// ```
 /// use blockraft_files::dag::file::FileBuilder;
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 ///
-/// let mut builder = FileBuilder::new(Profile::default());
+/// let mut builder = FileBuilder::new(UnixFsProfile::default());
 /// let mut blocks = builder.push("hello ");
 /// blocks.extend(builder.push("world"));
 /// let file = builder.finish();
@@ -45,7 +45,7 @@ pub struct FileBuilder {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BuiltFile {
     /// The remaining blocks, the root last, without inlined blocks.
-    pub blocks: Vec<NamedBlock>,
+    pub blocks: Vec<BlockWithCid>,
     /// The root.
     pub cid: Cid,
     /// Bytes of the file.
@@ -72,7 +72,7 @@ pub struct LeafBatch {
 impl FileBuilder {
     /// A builder for a file.
     #[must_use]
-    pub const fn new(profile: Profile) -> Self {
+    pub const fn new(profile: UnixFsProfile) -> Self {
         Self::with_unixfs_options(UnixFsOptions::new(profile))
     }
 
@@ -109,7 +109,7 @@ impl FileBuilder {
     /// Takes the next bytes of the file, and returns the blocks finished so far.
     ///
     /// Whole chunks of a fixed length inside of `piece` are not copied: the blocks share the memory of `piece`.
-    pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<NamedBlock> {
+    pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<BlockWithCid> {
         let mut piece = piece.into();
         let mut blocks = Vec::new();
         while let Some(batch) = self.next_batch(&mut piece) {
@@ -129,7 +129,7 @@ impl FileBuilder {
     }
 
     /// Takes the next leaves of the file, and returns the blocks finished so far.
-    pub fn append(&mut self, batch: LeafBatch) -> Vec<NamedBlock> {
+    pub fn append(&mut self, batch: LeafBatch) -> Vec<BlockWithCid> {
         let mut blocks = Vec::new();
         for (size, block) in batch.leaves {
             self.tree.add(&self.unixfs_options, self.unixfs_options.name(batch.codec, block), size as u64, &mut blocks);

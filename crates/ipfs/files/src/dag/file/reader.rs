@@ -17,11 +17,11 @@ use crate::dag::unixfs::UnixFsKind;
 ///
 /// ```
 /// use blockraft_files::dag::file::{FileBuilder, FileReader};
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let mut builder = FileBuilder::new(Profile { chunk_bytes: 4, ..Profile::default() });
+/// let mut builder = FileBuilder::new(UnixFsProfile { chunk_bytes: 4, ..UnixFsProfile::default() });
 /// let mut blocks = builder.push("hello world");
 /// let file = builder.finish();
 /// blocks.extend(file.blocks);

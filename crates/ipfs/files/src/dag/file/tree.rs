@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
@@ -14,11 +14,11 @@ use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 /// With metadata, a full node is finished only when another leaf arrives. Until then it may be the root.
 #[derive(Clone, Debug)]
 pub(super) struct PartialFileTree {
-    path: Vec<OpenNode>,
+    path: Vec<UnfinishedFileNode>,
 }
 
 #[derive(Clone, Debug)]
-struct OpenNode {
+struct UnfinishedFileNode {
     /// The maximum number of levels of nodes from here down. At 1, all children are leaves.
     height: usize,
     children: Vec<ChildLink>,
@@ -45,25 +45,25 @@ impl PartialFileTree {
     pub(super) fn add(
         &mut self,
         unixfs_options: &UnixFsOptions,
-        leaf: NamedBlock,
+        leaf: BlockWithCid,
         file_size: u64,
-        blocks: &mut Vec<NamedBlock>,
+        blocks: &mut Vec<BlockWithCid>,
     ) {
         self.finish_full_nodes(unixfs_options, blocks);
-        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(unixfs_options.layout));
+        let mut node = self.path.pop().unwrap_or_else(|| UnfinishedFileNode::first(unixfs_options.layout));
         while let Some(height @ 1..) = node.next_height(unixfs_options) {
             self.path.push(node);
-            node = OpenNode::new(height);
+            node = UnfinishedFileNode::new(height);
         }
         node.children.push(ChildLink::leaf(leaf, file_size, blocks));
         self.path.push(node);
     }
 
     /// Finishes the nodes that can't take another leaf. None of them gets the metadata.
-    pub(super) fn finish_full_nodes(&mut self, unixfs_options: &UnixFsOptions, blocks: &mut Vec<NamedBlock>) {
+    pub(super) fn finish_full_nodes(&mut self, unixfs_options: &UnixFsOptions, blocks: &mut Vec<BlockWithCid>) {
         while let Some(node) = self.path.pop_if(|node| node.next_height(unixfs_options).is_none()) {
             // A full root becomes the first child of a higher one.
-            let mut parent = self.path.pop().unwrap_or_else(|| OpenNode::new(node.height.saturating_add(1)));
+            let mut parent = self.path.pop().unwrap_or_else(|| UnfinishedFileNode::new(node.height.saturating_add(1)));
             parent.children.push(node.finish(unixfs_options, Metadata::NONE, blocks));
             self.path.push(parent);
         }
@@ -74,9 +74,9 @@ impl PartialFileTree {
         mut self,
         unixfs_options: &UnixFsOptions,
         metadata: Metadata,
-        blocks: &mut Vec<NamedBlock>,
+        blocks: &mut Vec<BlockWithCid>,
     ) -> ChildLink {
-        let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(unixfs_options.layout));
+        let mut node = self.path.pop().unwrap_or_else(|| UnfinishedFileNode::first(unixfs_options.layout));
         while let Some(mut parent) = self.path.pop() {
             parent.children.push(node.finish(unixfs_options, Metadata::NONE, blocks));
             node = parent;
@@ -88,7 +88,7 @@ impl PartialFileTree {
     }
 }
 
-impl OpenNode {
+impl UnfinishedFileNode {
     const fn new(height: usize) -> Self {
         Self { height, children: Vec::new() }
     }
@@ -114,7 +114,7 @@ impl OpenNode {
         }
     }
 
-    fn finish(self, unixfs_options: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
+    fn finish(self, unixfs_options: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<BlockWithCid>) -> ChildLink {
         let row = self.children;
         let file_size = row.iter().map(|child| child.file_size).sum();
         let children_size: u64 = row.iter().map(|child| child.total_size).sum();
@@ -130,7 +130,7 @@ impl OpenNode {
 
 impl ChildLink {
     /// Appends a leaf with `file_size` bytes of the file to `blocks`.
-    pub(super) fn leaf(named: NamedBlock, file_size: u64, blocks: &mut Vec<NamedBlock>) -> Self {
+    pub(super) fn leaf(named: BlockWithCid, file_size: u64, blocks: &mut Vec<BlockWithCid>) -> Self {
         let total_size = named.block.bytes().len() as u64;
         Self { cid: named.put_into(blocks), file_size, total_size }
     }

@@ -17,12 +17,12 @@ use crate::dag::step::Step;
 /// ```
 /// use blockraft_files::dag::directory::DirectoryBuilder;
 /// use blockraft_files::dag::path::{ContentPath, PathResolver};
-/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::profile::UnixFsProfile;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let empty = DirectoryBuilder::new(Profile::default()).finish()?;
-/// let mut parent = DirectoryBuilder::new(Profile::default());
+/// let empty = DirectoryBuilder::new(UnixFsProfile::default()).finish()?;
+/// let mut parent = DirectoryBuilder::new(UnixFsProfile::default());
 /// parent.add(empty.clone().into_entry("a directory"))?;
 /// let parent = parent.finish()?;
 ///

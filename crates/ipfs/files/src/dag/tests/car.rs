@@ -1,4 +1,4 @@
-use blockraft_blocks::block::VerifyError;
+use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -234,7 +234,7 @@ fn identity_cids_are_checked_and_left_out() {
     let read = sections(&read(&file, &[], CarOptions::default()).unwrap());
     assert_eq!(read, [section(b"hi", header.len() as u64)]);
     assert_eq!(verify_sections(read), Ok(Vec::new()));
-    assert_eq!(verify_sections(vec![section(b"ho", 7)]).unwrap_err().source, VerifyError::InlineMismatch);
+    assert_eq!(verify_sections(vec![section(b"ho", 7)]).unwrap_err().source, BlockVerifyError::InlineMismatch);
 }
 
 #[test]

@@ -7,11 +7,11 @@ use proptest::prelude::*;
 use crate::dag::dag_pb::PbLink;
 use crate::dag::directory::index::{DirectoryIndex, DirectoryNode, LinkTarget};
 use crate::dag::directory::{
-    BuildDirectoryError, BuiltNode, DirectoryBuilder, DirectoryLookup, Listing, ReadDirectoryError, symlink,
+    BuildDirectoryError, BuiltUnixFsNode, DirectoryBuilder, DirectoryLookup, Listing, ReadDirectoryError, symlink,
 };
 use crate::dag::entry::{Entry, is_safe_name};
 use crate::dag::hamt;
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::dag::tests::store::{Store, link};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
@@ -21,7 +21,7 @@ fn entry(name: impl Into<Bytes>) -> Entry {
     Entry { name, cid, total_size: 3 }
 }
 
-fn build(profile: Profile, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
+fn build(profile: UnixFsProfile, entries: impl IntoIterator<Item = Entry>) -> BuiltUnixFsNode {
     let mut builder = DirectoryBuilder::new(profile);
     for entry in entries {
         builder.add(entry).unwrap();
@@ -67,23 +67,23 @@ fn shard(hash_type: u64, fanout: u64) -> UnixFs {
 #[test]
 fn the_empty_directory_has_the_cid_that_kubo_prints() {
     let of = |profile| build(profile, []).cid.to_string();
-    assert_eq!(of(Profile::KUBO_CID_V1), "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
-    assert_eq!(of(Profile::UNIXFS_V0_2015), "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn");
+    assert_eq!(of(UnixFsProfile::KUBO_CID_V1), "bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354");
+    assert_eq!(of(UnixFsProfile::UNIXFS_V0_2015), "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn");
 }
 
 #[test]
 fn a_directory_is_sharded_above_the_limit_and_not_at_it() {
     let entries = || (0..64).map(|number| entry(format!("{number:04}")));
     let limit = 64 * (4 + 36);
-    let at = build(Profile { directory_bytes_max: limit, ..Profile::KUBO_CID_V1 }, entries());
+    let at = build(UnixFsProfile { directory_bytes_max: limit, ..UnixFsProfile::KUBO_CID_V1 }, entries());
     assert_eq!(at.blocks.len(), 1);
-    let above = build(Profile { directory_bytes_max: limit - 1, ..Profile::KUBO_CID_V1 }, entries());
+    let above = build(UnixFsProfile { directory_bytes_max: limit - 1, ..UnixFsProfile::KUBO_CID_V1 }, entries());
     assert!(above.blocks.len() > 1);
 
     let limit = at.blocks[0].block.bytes().len();
-    let at = build(Profile { directory_bytes_max: limit, ..Profile::UNIXFS_V1_2025 }, entries());
+    let at = build(UnixFsProfile { directory_bytes_max: limit, ..UnixFsProfile::UNIXFS_V1_2025 }, entries());
     assert_eq!(at.blocks.len(), 1);
-    let above = build(Profile { directory_bytes_max: limit - 1, ..Profile::UNIXFS_V1_2025 }, entries());
+    let above = build(UnixFsProfile { directory_bytes_max: limit - 1, ..UnixFsProfile::UNIXFS_V1_2025 }, entries());
     assert!(above.blocks.len() > 1);
 }
 
@@ -91,7 +91,7 @@ fn a_directory_is_sharded_above_the_limit_and_not_at_it() {
 fn names_that_no_file_can_have_are_refused() {
     for name in ["", ".", "..", "a/b", "/", "a\0"] {
         assert!(!is_safe_name(name.as_bytes()), "{name:?}");
-        let refused = DirectoryBuilder::new(Profile::default()).add(entry(name)).unwrap_err();
+        let refused = DirectoryBuilder::new(UnixFsProfile::default()).add(entry(name)).unwrap_err();
         assert_eq!(refused.name, name);
     }
     for name in ["...", ".a", "a b", "\\", "%2F", "~", "日"] {
@@ -102,7 +102,7 @@ fn names_that_no_file_can_have_are_refused() {
 
 #[test]
 fn the_last_entry_of_a_name_stays() {
-    let mut builder = DirectoryBuilder::new(Profile::default());
+    let mut builder = DirectoryBuilder::new(UnixFsProfile::default());
     assert_eq!(builder.add(entry("a")), Ok(None));
     let second = Entry { total_size: 9, ..entry("a") };
     assert_eq!(builder.add(second.clone()), Ok(Some(entry("a"))));
@@ -132,7 +132,7 @@ fn the_empty_directory_may_stand_inside_of_its_cid() {
 #[test]
 fn false_sizes_of_entries_do_no_harm() {
     for directory_bytes_max in [0, 1_000] {
-        let profile = Profile { directory_bytes_max, ..Profile::default() };
+        let profile = UnixFsProfile { directory_bytes_max, ..UnixFsProfile::default() };
         let entries = ["a", "b"].map(|name| Entry { total_size: u64::MAX, ..entry(name) });
         assert_eq!(build(profile, entries).total_size, u64::MAX);
     }
@@ -140,14 +140,14 @@ fn false_sizes_of_entries_do_no_harm() {
 
 #[test]
 fn a_symlink_is_no_directory() {
-    let link = symlink(&Profile::default(), "target");
+    let link = symlink(&UnixFsProfile::default(), "target");
     let found = find(&mut Store::of(link.blocks), &link.cid, "a");
     assert_eq!(found, Err(ReadDirectoryError::Kind { cid: link.cid, kind: UnixFsKind::Symlink }));
 }
 
 #[test]
 fn a_search_in_shards_needs_one_block_per_level() {
-    let profile = Profile { directory_bytes_max: 0, ..Profile::default() };
+    let profile = UnixFsProfile { directory_bytes_max: 0, ..UnixFsProfile::default() };
     let built = build(profile, (0..2_000).map(|number| entry(number.to_string())));
     let mut store = Store::of(built.blocks);
     assert!(store.len() > 100);
@@ -212,7 +212,7 @@ fn names_made_to_collide_are_an_error_in_shards_alone() {
     assert_ne!(names[0], names[1]);
     assert_eq!(hamt::hash(&names[0]), hamt::hash(&names[1]));
     let finish = |directory_bytes_max| {
-        let mut builder = DirectoryBuilder::new(Profile { directory_bytes_max, ..Profile::default() });
+        let mut builder = DirectoryBuilder::new(UnixFsProfile { directory_bytes_max, ..UnixFsProfile::default() });
         names.iter().for_each(|name| assert_eq!(builder.add(entry(name.clone())), Ok(None)));
         builder.finish()
     };
@@ -263,7 +263,7 @@ proptest! {
         directory_bytes_max in 0..6_000_usize,
         ahead in 0..9_usize,
     ) {
-        let profile = Profile { directory_bytes_max, ..Profile::default() };
+        let profile = UnixFsProfile { directory_bytes_max, ..UnixFsProfile::default() };
         let built = build(profile, names.iter().cloned().map(entry));
         let mut store = Store::of(built.blocks);
         let listed = list(&mut store, &built.cid, ahead).unwrap();

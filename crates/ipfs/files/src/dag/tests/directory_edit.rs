@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::dag::directory::{BuiltNode, DirectoryBuilder, DirectoryEdit, EditDirectoryError};
+use crate::dag::directory::{BuiltUnixFsNode, DirectoryBuilder, DirectoryEdit, EditDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
 use crate::dag::tests::store::Store;
@@ -17,14 +17,14 @@ fn entry(name: usize, content: u8) -> Entry {
     Entry { name: format!("file-{name}").into(), cid, total_size: content.into() }
 }
 
-fn build(unixfs_options: UnixFsOptions, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
+fn build(unixfs_options: UnixFsOptions, entries: impl IntoIterator<Item = Entry>) -> BuiltUnixFsNode {
     let mut builder =
         DirectoryBuilder::with_unixfs_options(unixfs_options).with_metadata(Metadata::new(Some(0o700), None));
     entries.into_iter().for_each(|entry| drop(builder.add(entry).unwrap()));
     builder.finish().unwrap()
 }
 
-fn run(store: &mut Store, mut edit: DirectoryEdit) -> Result<BuiltNode, EditDirectoryError> {
+fn run(store: &mut Store, mut edit: DirectoryEdit) -> Result<BuiltUnixFsNode, EditDirectoryError> {
     let built = store.drive(&mut edit, DirectoryEdit::step, DirectoryEdit::give)?;
     store.extend(built.blocks.clone());
     Ok(built)

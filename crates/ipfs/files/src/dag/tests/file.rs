@@ -6,13 +6,13 @@ use proptest::prelude::*;
 use crate::dag::dag_pb::PbNode;
 use crate::dag::file::{BuiltFile, DEPTH_MAX, FileBuilder, FileReader, LINKS_MAX, ReadFileError};
 use crate::dag::node::ReadNodeError;
-use crate::dag::profile::{LeafFormat, Profile};
+use crate::dag::profile::{LeafFormat, UnixFsProfile};
 use crate::dag::tests::store::{Store, file_node, link};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
-const SMALL: Profile = Profile { chunk_bytes: 4, links_per_node: 3, ..Profile::KUBO_CID_V1 };
+const SMALL: UnixFsProfile = UnixFsProfile { chunk_bytes: 4, links_per_node: 3, ..UnixFsProfile::KUBO_CID_V1 };
 
-fn build(profile: Profile, pieces: &[&[u8]], batch: usize) -> (Store, BuiltFile) {
+fn build(profile: UnixFsProfile, pieces: &[&[u8]], batch: usize) -> (Store, BuiltFile) {
     let mut builder = FileBuilder::new(profile).with_batches_of(batch);
     let mut store = Store::default();
     for piece in pieces {
@@ -41,9 +41,9 @@ fn read_all(store: &mut Store, cid: &Cid) -> Result<Vec<u8>, ReadFileError> {
 #[test]
 fn small_files_have_the_cids_that_kubo_prints() {
     let of = |profile, bytes: &[u8]| build(profile, &[bytes], 1).1.cid.to_string();
-    assert_eq!(of(Profile::KUBO_CID_V1, b""), "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku");
-    assert_eq!(of(Profile::UNIXFS_V0_2015, b""), "QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH");
-    assert_eq!(of(Profile::UNIXFS_V0_2015, b"hello world\n"), "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o");
+    assert_eq!(of(UnixFsProfile::KUBO_CID_V1, b""), "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku");
+    assert_eq!(of(UnixFsProfile::UNIXFS_V0_2015, b""), "QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH");
+    assert_eq!(of(UnixFsProfile::UNIXFS_V0_2015, b"hello world\n"), "QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o");
 }
 
 #[test]
@@ -186,7 +186,7 @@ proptest! {
         (start, length) in (0..450_u64, 0..450_u64),
     ) {
         let leaves = if raw { LeafFormat::Raw } else { LeafFormat::DagPb };
-        let profile = Profile { chunk_bytes, links_per_node, leaves, ..Profile::default() };
+        let profile = UnixFsProfile { chunk_bytes, links_per_node, leaves, ..UnixFsProfile::default() };
         let (head, tail) = content.split_at(cut.index(content.len() + 1));
         let (mut store, file) = build(profile, &[head, tail], batch);
         prop_assert_eq!(&file.cid, &build(profile, &[&content], 1).1.cid);

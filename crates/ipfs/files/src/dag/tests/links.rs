@@ -3,7 +3,7 @@ use proptest::prelude::*;
 
 use super::values::{cid, values};
 use crate::dag::dag_pb::{PbLink, PbNode};
-use crate::dag::links::{LinksError, LinksLimits, links, stored};
+use crate::dag::links::{LinksLimits, ReadLinksError, links, stored};
 use crate::dag::value::{DecodeValueError, Value};
 use crate::dag::{dag_cbor, dag_json};
 
@@ -37,7 +37,7 @@ fn links_of_dag_pb_come_in_the_order_of_the_block() {
     let link = |seed| PbLink { name: Some("same".into()), cid: cid(seed), size: None };
     let node = PbNode { links: vec![link(5), link(2), link(5)], data: None };
     assert_eq!(links(Codec::DAG_PB, &node.encode(), LinksLimits::default()), Ok(vec![cid(5), cid(2), cid(5)]));
-    assert!(matches!(links(Codec::DAG_PB, b"\xff", LinksLimits::default()), Err(LinksError::DagPb(_))));
+    assert!(matches!(links(Codec::DAG_PB, b"\xff", LinksLimits::default()), Err(ReadLinksError::DagPb(_))));
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn plain_codecs_have_no_links_and_unknown_ones_an_error() {
     }
     let codec = Codec(0x78);
     let error = links(codec, b"", LinksLimits::default()).unwrap_err();
-    assert_eq!(error, LinksError::UnknownCodec { codec });
+    assert_eq!(error, ReadLinksError::UnknownCodec { codec });
     assert!(error.to_string().contains("can't be pinned recursively"));
 }
 
@@ -57,9 +57,9 @@ fn different_links_are_limited_in_number_and_length() {
         |seeds: &[u8]| dag_cbor::encode(&Value::List(seeds.iter().map(|seed| cid(*seed).into()).collect())).unwrap();
     let limits = LinksLimits { links_max: 2, bytes_max: 72 };
     assert_eq!(links(Codec::DAG_CBOR, &list(&[1, 3, 1, 3, 3]), limits).unwrap().len(), 5);
-    assert_eq!(links(Codec::DAG_CBOR, &list(&[1, 3, 5]), limits), Err(LinksError::TooMany { links_max: 2 }));
+    assert_eq!(links(Codec::DAG_CBOR, &list(&[1, 3, 5]), limits), Err(ReadLinksError::TooMany { links_max: 2 }));
     let limits = LinksLimits { links_max: 2, bytes_max: 71 };
-    assert_eq!(links(Codec::DAG_CBOR, &list(&[1, 3]), limits), Err(LinksError::TooLong { bytes_max: 71 }));
+    assert_eq!(links(Codec::DAG_CBOR, &list(&[1, 3]), limits), Err(ReadLinksError::TooLong { bytes_max: 71 }));
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_block_full_of_lists_has_no_links_and_a_deep_one_an_error() {
     assert_eq!(links(Codec::DAG_CBOR, &many, LinksLimits::default()), Ok(Vec::new()));
     let deep = Block::hash(HashCode::default(), vec![0x81; 2 << 20]);
     let error = links(Codec::DAG_CBOR, deep.bytes(), LinksLimits::default()).unwrap_err();
-    assert!(matches!(error, LinksError::DagCbor(DecodeValueError::TooDeep { .. })));
+    assert!(matches!(error, ReadLinksError::DagCbor(DecodeValueError::TooDeep { .. })));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn links_that_no_store_can_follow_are_shown_and_have_an_error() {
     assert_eq!(dag_json::encode(&value).unwrap(), json);
     let cbor = dag_cbor::encode(&value).unwrap();
     assert_eq!(dag_cbor::decode(&cbor).unwrap(), value);
-    assert!(matches!(links(Codec::DAG_CBOR, &cbor, LinksLimits::default()), Err(LinksError::Foreign { .. })));
+    assert!(matches!(links(Codec::DAG_CBOR, &cbor, LinksLimits::default()), Err(ReadLinksError::Foreign { .. })));
     // A digest with a missing byte is no CID at all.
     let cut = [b"\xd8\x2a\x58\x18", &cbor[4..cbor.len() - 1]].concat();
     assert!(matches!(dag_cbor::decode(&cut), Err(DecodeValueError::Link { .. })));
@@ -96,7 +96,7 @@ fn identity_cids_give_way_to_their_links_unless_the_codec_is_unknown() {
     };
     let limits = LinksLimits::default();
     let unknown = around(0x78, first.to_bytes());
-    assert!(matches!(stored(vec![unknown], limits), Err(LinksError::UnknownCodec { .. })));
+    assert!(matches!(stored(vec![unknown], limits), Err(ReadLinksError::UnknownCodec { .. })));
     let nested = around(0x71, around(0x71, first.to_bytes()).to_bytes());
     let raw = around(0x55, first.to_bytes());
     assert_eq!(stored(vec![nested, raw, second.clone()], limits), Ok(vec![first, second]));

@@ -5,7 +5,7 @@ use crate::dag::directory::{DirectoryBuilder, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::node::ReadNodeError;
 use crate::dag::path::{ContentPath, ParsePathError, PathResolver, ResolveError};
-use crate::dag::profile::Profile;
+use crate::dag::profile::UnixFsProfile;
 use crate::dag::tests::store::Store;
 
 const CID: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -73,7 +73,7 @@ fn a_path_leads_through_directories_or_says_where_it_ends() {
     let mut directories = Vec::new();
     // Plain, sharded, plain.
     for (name, directory_bytes_max) in [("c", 9_999), ("b", 0), ("a", 9_999)] {
-        let mut directory = DirectoryBuilder::new(Profile { directory_bytes_max, ..Profile::default() });
+        let mut directory = DirectoryBuilder::new(UnixFsProfile { directory_bytes_max, ..UnixFsProfile::default() });
         directory.add(last).unwrap();
         let built = directory.finish().unwrap();
         store.extend(built.blocks.clone());

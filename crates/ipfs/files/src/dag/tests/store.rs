@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use bytes::Bytes;
 
 use crate::dag::dag_pb::{PbLink, PbNode};
-use crate::dag::profile::NamedBlock;
+use crate::dag::profile::BlockWithCid;
 use crate::dag::step::Step;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
@@ -16,13 +16,13 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn of(blocks: impl IntoIterator<Item = NamedBlock>) -> Self {
+    pub(crate) fn of(blocks: impl IntoIterator<Item = BlockWithCid>) -> Self {
         let mut store = Self::default();
         store.extend(blocks);
         store
     }
 
-    pub(crate) fn extend(&mut self, blocks: impl IntoIterator<Item = NamedBlock>) {
+    pub(crate) fn extend(&mut self, blocks: impl IntoIterator<Item = BlockWithCid>) {
         self.blocks.extend(blocks.into_iter().map(|named| (*named.block.multihash(), named.block)));
     }
 

@@ -4,7 +4,7 @@ use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::dag::value::{DEPTH_MAX, Map, NoSuchStep, ResolvedValue, Value};
+use crate::dag::value::{DEPTH_MAX, Map, NoSuchPathSegment, ResolvedValue, Value};
 use crate::dag::{dag_cbor, dag_json};
 
 pub(super) fn cid(seed: u8) -> Cid {
@@ -44,8 +44,8 @@ fn steps_lead_through_names_and_indexes_up_to_a_link() {
     assert_eq!(value.resolve(&["a", "0"]).unwrap().value, &Value::Integer(0));
 
     let missing = |steps: &[&str]| value.resolve(steps).unwrap_err();
-    assert_eq!(missing(&["a", "2"]), NoSuchStep { step: "2".to_owned(), taken: 1 });
-    assert_eq!(missing(&["a", "01"]), NoSuchStep { step: "01".to_owned(), taken: 1 });
+    assert_eq!(missing(&["a", "2"]), NoSuchPathSegment { step: "2".to_owned(), taken: 1 });
+    assert_eq!(missing(&["a", "01"]), NoSuchPathSegment { step: "01".to_owned(), taken: 1 });
     assert_eq!(missing(&["a", "0", "x"]).to_string(), r#"no "x" after 2 steps of the path"#);
 }
 

@@ -6,10 +6,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::dag::dag_cbor;
-use crate::dag::links::{LinksError, links};
+use crate::dag::links::{ReadLinksError, links};
 use crate::dag::value::Value;
 use crate::dag::walk::{
-    DagScope, DagWalk, DuplicatePolicy, UnknownCodecs, WalkError, WalkLimits, WalkOptions, WalkVisit,
+    DagScope, DagWalk, DuplicatePolicy, UnknownCodecPolicy, VisitedBlock, WalkError, WalkLimits, WalkOptions,
 };
 
 type Store = BTreeMap<Multihash, Block>;
@@ -41,14 +41,14 @@ fn walk(store: &Store, roots: &[Cid], options: WalkOptions, schedule: &[usize]) 
         }
         while let Some(visit) = walk.next_visit()? {
             match visit {
-                WalkVisit::Block { cid, block, links: found, .. } => {
+                VisitedBlock::Block { cid, block, links: found, .. } => {
                     assert_eq!(cid.multihash(), Some(block.multihash()));
-                    if options.scope == DagScope::All && options.unknown_codecs == UnknownCodecs::Refused {
+                    if options.scope == DagScope::All && options.unknown_codecs == UnknownCodecPolicy::Refused {
                         assert_eq!(found, links(cid.codec(), block.bytes(), options.links).unwrap());
                     }
                     visited.push(cid);
                 }
-                WalkVisit::Missing { cid, .. } => visited.push(cid),
+                VisitedBlock::Missing { cid, .. } => visited.push(cid),
             }
         }
     }
@@ -102,7 +102,7 @@ fn blocks_side_by_side_are_wanted_together() {
     assert_eq!(walk.wanted(), [*root.multihash().unwrap()]);
     assert_eq!(walk.wanted(), []);
     walk.supply(store[root.multihash().unwrap()].clone());
-    assert!(matches!(walk.next_visit(), Ok(Some(WalkVisit::Block { depth: 0, .. }))));
+    assert!(matches!(walk.next_visit(), Ok(Some(VisitedBlock::Block { depth: 0, .. }))));
     let first: Vec<Multihash> = leaves.iter().take(20).map(|leaf| *leaf.multihash().unwrap()).collect();
     assert_eq!(walk.wanted(), first);
 }
@@ -158,9 +158,9 @@ fn unknown_codecs_end_the_walk_or_count_as_leaves() {
     let block = Block::hash(HashCode::default(), "a git object");
     let cid = block.cid(Codec(0x78));
     let store = Store::from([(*block.multihash(), block)]);
-    let source = LinksError::UnknownCodec { codec: Codec(0x78) };
+    let source = ReadLinksError::UnknownCodec { codec: Codec(0x78) };
     let refused = Err(WalkError::Links { cid: Box::new(cid.clone()), source });
     assert_eq!(walk(&store, from_ref(&cid), WalkOptions::default(), &[0]), refused);
-    let options = WalkOptions { unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
+    let options = WalkOptions { unknown_codecs: UnknownCodecPolicy::Leaves, ..WalkOptions::default() };
     assert_eq!(walk(&store, from_ref(&cid), options, &[0]), Ok(vec![cid]));
 }

@@ -7,7 +7,7 @@ use blockraft_files::internal::MemoryBudget;
 use futures::{poll, stream};
 use tokio::time::timeout;
 
-use super::{RequestEffect, ResponseBuffers, has_length};
+use super::{RequestMutability, ResponseBuffers, has_length};
 use crate::connections::stall::StallTracker;
 use crate::connections::timeouts::STALL_GRACE;
 
@@ -23,12 +23,12 @@ async fn text(response: Response) -> String {
 async fn beyond_the_limit_a_read_is_refused_and_a_write_gets_its_response() {
     let buffers = ResponseBuffers { response_bytes_max: 2 * PIECE, ..ResponseBuffers::new(MemoryBudget::default()) };
     let stall = StallTracker::default();
-    let whole = buffers.measure(response_with(2), RequestEffect::Reads, &stall).await;
+    let whole = buffers.measure(response_with(2), RequestMutability::Reads, &stall).await;
     assert!(whole.status() == 200 && has_length(&whole));
-    let refused = buffers.measure(response_with(3), RequestEffect::Reads, &stall).await;
+    let refused = buffers.measure(response_with(3), RequestMutability::Reads, &stall).await;
     assert_eq!(refused.status(), 505);
     assert!(text(refused).await.contains("proxy_http_version 1.1"));
-    assert_eq!(text(buffers.measure(response_with(5), RequestEffect::Writes, &stall).await).await.len(), 5 * PIECE);
+    assert_eq!(text(buffers.measure(response_with(5), RequestMutability::Writes, &stall).await).await.len(), 5 * PIECE);
 }
 
 #[tokio::test]
@@ -36,12 +36,12 @@ async fn without_spare_memory_long_responses_take_turns() {
     let budget = MemoryBudget::new(2 * PIECE);
     let buffers = ResponseBuffers::new(budget.clone());
     let stall = StallTracker::default();
-    let unsent = buffers.measure(response_with(1), RequestEffect::Reads, &stall).await;
+    let unsent = buffers.measure(response_with(1), RequestMutability::Reads, &stall).await;
     assert_eq!(budget.used(), PIECE);
-    let mut waiting = Box::pin(buffers.measure(response_with(1), RequestEffect::Reads, &stall));
+    let mut waiting = Box::pin(buffers.measure(response_with(1), RequestMutability::Reads, &stall));
     assert!(poll!(&mut waiting).is_pending());
-    assert!(has_length(&buffers.measure(response_with(1), RequestEffect::Writes, &stall).await));
-    assert_eq!(buffers.measure(Response::new("short".into()), RequestEffect::Reads, &stall).await.status(), 200);
+    assert!(has_length(&buffers.measure(response_with(1), RequestMutability::Writes, &stall).await));
+    assert_eq!(buffers.measure(Response::new("short".into()), RequestMutability::Reads, &stall).await.status(), 200);
     drop(unsent);
     assert_eq!(text(waiting.await).await.len(), PIECE);
     assert_eq!(budget.used(), 0);
@@ -52,8 +52,8 @@ async fn only_a_stalled_response_loses_its_overdraft() {
     let buffers = ResponseBuffers::new(MemoryBudget::new(2 * PIECE));
     let [first, second] = [StallTracker::default(), StallTracker::default()];
     let write = || first.watch(&Context::from_waker(Waker::noop()), Poll::<()>::Pending, |()| 0);
-    let _unsent = buffers.measure(response_with(1), RequestEffect::Reads, &first).await;
-    let mut waiting = Box::pin(buffers.measure(response_with(1), RequestEffect::Reads, &second));
+    let _unsent = buffers.measure(response_with(1), RequestMutability::Reads, &first).await;
+    let mut waiting = Box::pin(buffers.measure(response_with(1), RequestMutability::Reads, &second));
     assert!(timeout(2 * STALL_GRACE, &mut waiting).await.is_err());
     assert!(write().is_pending());
     assert!(timeout(2 * STALL_GRACE, &mut waiting).await.is_ok());

@@ -4,12 +4,12 @@ use futures::FutureExt;
 use futures::future::join;
 
 use crate::connections::connection_table::{
-    ConnectionAllowance, ConnectionKind, ConnectionPermit, ConnectionTable, OWN_IDLE_MIN,
+    ConnectionKind, ConnectionPermit, ConnectionTable, OWN_IDLE_MIN, PerAddressConnectionLimit,
 };
 
 /// The outcome for a connection that replaces no other.
 fn admit(table: &mut ConnectionTable, client: &str) -> Option<ConnectionPermit> {
-    table.admit(address(client), ConnectionAllowance::Share).now_or_never().expect("an immediate answer")
+    table.admit(address(client), PerAddressConnectionLimit::Share).now_or_never().expect("an immediate answer")
 }
 
 /// A connection for which `leaver` has to give way.
@@ -19,7 +19,7 @@ async fn displace(table: &mut ConnectionTable, client: &str, leaver: ConnectionP
         assert!(leaver.handle().begin().is_none(), "a request came too late");
         drop(leaver);
     };
-    join(table.admit(address(client), ConnectionAllowance::Share), leave).await.0
+    join(table.admit(address(client), PerAddressConnectionLimit::Share), leave).await.0
 }
 
 fn address(client: &str) -> IpAddr {
@@ -75,5 +75,5 @@ async fn a_request_never_keeps_an_overflow_connection_from_giving_way() {
     let first = admit(&mut table, "10.0.0.1").unwrap();
     let _request = first.handle().begin().unwrap();
     let leave = async move { first.is_needed().await };
-    assert!(join(table.admit(address("10.0.0.1"), ConnectionAllowance::All), leave).await.0.is_some());
+    assert!(join(table.admit(address("10.0.0.1"), PerAddressConnectionLimit::All), leave).await.0.is_some());
 }

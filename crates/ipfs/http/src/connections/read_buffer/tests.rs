@@ -12,7 +12,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
+use crate::connections::read_buffer::{READ_BUFFER_BYTES_MAX, ReadBudgetStream};
 use crate::connections::timeouts::HEADER_BYTES_MAX;
 
 /// The pieces in which 4 MiB arrive, and the reserved bytes behind the last one.
@@ -28,7 +28,7 @@ async fn upload(budget: &MemoryBudget) -> (usize, usize) {
             Ok::<_, Infallible>(Response::new(Body::from(format!("{pieces} {}", budget.used()))))
         }
     });
-    let stream = TokioIo::new(BudgetedReads::new(server, HEADER_BYTES_MAX, budget.clone()));
+    let stream = TokioIo::new(ReadBudgetStream::new(server, HEADER_BYTES_MAX, budget.clone()));
     http1::Builder::new().max_buf_size(READ_BUFFER_BYTES_MAX).serve_connection(stream, count).await.unwrap();
     let mut response = String::new();
     client.read_to_string(&mut response).await.unwrap();

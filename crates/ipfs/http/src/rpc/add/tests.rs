@@ -8,9 +8,9 @@ use blockraft_node::{Consistency, Owner, OwnerUpdate, PinExtent, QuotaAccount};
 
 use super::AddOperation;
 use crate::connections::timeouts::UPLOAD_TIMEOUT;
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
-use crate::rpc::output::{LateFailure, StreamFormat, stream};
+use crate::rpc::output::{MidStreamErrorFormat, StreamFormat, stream};
 use crate::rpc::pins;
 use crate::rpc::query::RpcQuery;
 use crate::rpc::upload::{BodyChunks, MultipartUpload};
@@ -28,7 +28,7 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let adding = AddOperation {
         node: node.clone(),
         options: TreeOptions::default(),
-        text: CidText::of(&RpcQuery::parse("")).unwrap(),
+        text: CidOutputFormat::of(&RpcQuery::parse("")).unwrap(),
         keep: false,
         silent: false,
         only_hash: false,
@@ -40,7 +40,7 @@ async fn reported_files_do_not_become_garbage_when_the_response_breaks_off() {
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("multipart/form-data; boundary=b"))]);
     let body = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\ntext\r\n--b--\r\n";
     let mut upload = MultipartUpload::of(&headers, BodyChunks::of(Body::from(body), UPLOAD_TIMEOUT)).unwrap();
-    let response = stream(LateFailure::Break, StreamFormat::Lines, |output| {
+    let response = stream(MidStreamErrorFormat::Break, StreamFormat::Lines, |output| {
         Box::pin(async move {
             adding.run(upload_factory, None, &mut upload, output).await?;
             Err(RpcError::new("the client is gone"))

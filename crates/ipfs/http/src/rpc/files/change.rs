@@ -16,7 +16,7 @@ use crate::rpc::error::RpcError;
 use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
 use crate::rpc::files::editor::MfsEditor;
 use crate::rpc::output::StreamFormat;
-use crate::rpc::part_headers::PartKind;
+use crate::rpc::part_headers::UploadPartKind;
 use crate::token::TokenScope;
 
 pub(crate) async fn mkdir(call: RpcCall) -> Result<Response, RpcError> {
@@ -150,7 +150,7 @@ pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
     let editor = MfsEditor::of(&call);
     call.receive(|mut upload, _| async move {
         let one_file = || RpcError::bad_request("the command needs an upload of exactly one file");
-        let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
+        let part = upload.next().await?.filter(|part| part.kind == UploadPartKind::File).ok_or_else(one_file)?;
         let mut input = part.into_read(|_| {}).take(count);
         let mut head = Vec::new();
         (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(MfsError::Input)?;

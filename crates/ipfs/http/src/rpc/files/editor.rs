@@ -25,7 +25,7 @@ impl MfsEditor {
     }
 
     pub(crate) fn mfs(&self) -> Mfs {
-        self.restricted(self.node.folders())
+        self.restricted(self.node.mfs())
     }
 
     pub(crate) async fn open(&self) -> Result<Mfs, NodeMfsError> {

@@ -13,14 +13,14 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use tokio::task::coop::consume_budget;
 
-use crate::empty_directory::ReadAccess;
+use crate::empty_directory::FilteredReadAccess;
 use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
 use crate::rpc::files::change::{failure, refusal, with_advice};
-use crate::rpc::go_mode::GoMode;
+use crate::rpc::go_mode::GoFileMode;
 use crate::rpc::link_walk::{is_leaf, push_links};
 use crate::rpc::output::StreamFormat;
 
@@ -47,9 +47,9 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let mode = stat.metadata.mode.filter(|mode| mode & 0o7777 != 0);
     if let Some(mode) = mode.or((stat.kind == EntryKind::Link).then_some(0o777)) {
         let kind = match stat.kind {
-            EntryKind::File => GoMode::FILE,
-            EntryKind::Directory => GoMode::DIRECTORY,
-            EntryKind::Link => GoMode::SYMLINK,
+            EntryKind::File => GoFileMode::FILE,
+            EntryKind::Directory => GoFileMode::DIRECTORY,
+            EntryKind::Link => GoFileMode::SYMLINK,
         };
         response["Mode"] = format!("{:04o}", kind.with_posix(mode).0).into();
     }
@@ -120,9 +120,9 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
 /// The entries as JSON with commas between them; `None` if the text is too long.
 async fn listed(
     draft: MfsDraft<'_>,
-    access: &ReadAccess,
+    access: &FilteredReadAccess,
     path: &MfsPath,
-    long: Option<CidText>,
+    long: Option<CidOutputFormat>,
 ) -> Result<Option<String>, MfsError> {
     let stat = draft.stat(path).await?;
     let entries: BoxStream<'_, Result<(Bytes, Cid), MfsError>> = match stat.kind {
@@ -142,11 +142,16 @@ async fn listed(
     Ok(Some(text))
 }
 
-async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, MfsError> {
+async fn line(
+    access: &FilteredReadAccess,
+    name: Bytes,
+    cid: Cid,
+    long: Option<CidOutputFormat>,
+) -> Result<Value, MfsError> {
     let name = String::from_utf8_lossy(&name);
     let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
     // A denied entry must not hide the others.
-    let access = ReadAccess::unfiltered(access.node.clone(), access.consistency);
+    let access = FilteredReadAccess::unfiltered(access.node.clone(), access.consistency);
     let MfsStat { kind, size, .. } = MfsStat::read(&access, &cid).await?;
     Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Directory), "Size": size, "Hash": text.text(&cid) }))
 }
@@ -196,7 +201,7 @@ async fn stat_of(call: &RpcCall, path: &MfsPath) -> Result<MfsStat, RpcError> {
 /// the protection of an import.
 async fn latest<'a, T>(
     call: &RpcCall,
-    access: &'a ReadAccess,
+    access: &'a FilteredReadAccess,
     read: impl Fn(MfsDraft<'a>) -> BoxFuture<'a, Result<T, MfsError>>,
 ) -> Result<T, RpcError> {
     match read(MfsDraft::new(access, call.node().mfs_root().await?)).await {

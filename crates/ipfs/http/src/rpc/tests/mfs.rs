@@ -183,7 +183,7 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
     let served = serve().await;
     change(&served, "mkdir?arg=/first").await;
     let changes = ["/a", "/a", "/a/b", "/none/c", "/d", "/e", "/f", "/g"].map(make);
-    let mfs = served.node.folders().sharing_commits(true);
+    let mfs = served.node.mfs().sharing_commits(true);
     let blocks = access(&served);
     let all = async {
         assert!(mfs.change(&blocks, &make("/cancelled")).now_or_never().is_none());
@@ -201,7 +201,7 @@ async fn concurrent_changes_share_a_commit_and_each_has_its_own_result() {
 #[tokio::test]
 async fn changes_go_on_after_the_runtime_of_a_caller_has_ended() {
     let served = serve().await;
-    let mfs = served.node.folders().sharing_commits(true);
+    let mfs = served.node.mfs().sharing_commits(true);
     let blocks = access(&served);
     let runtime = Builder::new_current_thread().build().unwrap();
     let entered = runtime.enter();

@@ -11,7 +11,7 @@ use tokio::runtime::Builder;
 use crate::AddDefaults;
 use crate::rpc::add_limits::clean_path;
 use crate::rpc::add_options::tree_options;
-use crate::rpc::cid_text::CidText;
+use crate::rpc::cid_text::CidOutputFormat;
 use crate::rpc::error::RpcError;
 use crate::rpc::guard::command_in;
 use crate::rpc::options::COMMANDS;
@@ -79,7 +79,7 @@ fn mutated_queries_keep_their_arguments_and_pass_only_known_options() {
         let Ok(query) = signature.admit(&sent) else { return false };
         assert!(query.bytes("arg").eq(sent.bytes("arg")));
         assert!(query.pairs().all(|(name, _)| name == "arg" || signature.options.iter().any(|rule| rule.name == name)));
-        let Ok(base) = CidText::of(&query) else { return false };
+        let Ok(base) = CidOutputFormat::of(&query) else { return false };
         assert_eq!(base.text(&cid).parse::<Cid>().unwrap().multihash(), cid.multihash());
         query.timeout().is_ok() && tree_options(&query, &AddDefaults::default(), 1 << 20).is_ok()
     });

@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
 
-use crate::rpc::options::{COMMANDS, OptionSupport};
+use crate::rpc::options::{COMMANDS, OptionSupportLevel};
 use crate::rpc::query::RpcQuery;
 use crate::rpc::tests::client::serve;
 use crate::tests::fake_swarm::FakeSwarm;
@@ -23,9 +23,11 @@ async fn every_line_of_the_table_holds() {
             let option = format!("{}=1", rule.name);
             let seen = signature.admit(&RpcQuery::parse(&option)).map(|query| query.pairs().count()).ok();
             match rule.support {
-                OptionSupport::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
-                OptionSupport::Inert | OptionSupport::Ignored => assert_eq!(seen, Some(0), "{command}?{option}"),
-                OptionSupport::Refused(_) => {
+                OptionSupportLevel::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
+                OptionSupportLevel::Inert | OptionSupportLevel::Ignored => {
+                    assert_eq!(seen, Some(0), "{command}?{option}")
+                }
+                OptionSupportLevel::Refused(_) => {
                     let refusal = served.post(&format!("{command}?{option}")).await.failure();
                     assert!(refusal.contains(&format!("option {} is not supported", rule.name)), "{refusal}");
                 }

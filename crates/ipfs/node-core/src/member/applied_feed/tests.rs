@@ -8,10 +8,10 @@ use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Catalog, Command, MemoryTable};
 use blockraft_driver::state_machine::StateMachine;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, View, WriteBatch, WriteError};
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, LogIndex, Position, Term};
 
 use super::*;
-use crate::member::inline_pending::InlinePending;
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::machine::CatalogMachine;
 use crate::member::testing::WATCHDOG;
 
@@ -71,12 +71,12 @@ fn entries_are_applied_while_rows_are_looked_up() {
     let table: Arc<dyn Table> = Arc::new(SlowTable { table: MemoryTable::new(), wait: Arc::clone(&wait) });
     let catalog = Catalog::open(table, GroupId(0), genesis).unwrap();
     let rows = catalog.reader();
-    let (told, mut machine_inputs) = AppliedFeed::<BlockPayload>::new();
+    let (told, mut machine_inputs) = AppliedEntrySender::<BlockPayload>::new();
     let told = Arc::new(told);
     let mut machine =
-        CatalogMachine::new(catalog, Arc::new(InlinePending::new(1_000)), Arc::clone(&told), Arc::default());
+        CatalogMachine::new(catalog, Arc::new(PendingInlineBlocks::new(1_000)), Arc::clone(&told), Arc::default());
     let name = Multihash::of(HashCode::Sha2_256, b"a block");
-    let ticket = CheckTicket(1);
+    let ticket = CatalogQueryId(1);
 
     thread::scope(|scope| {
         let (begun, has_begun) = blocking::channel();
@@ -106,5 +106,5 @@ fn put(genesis: ChainDigest, multihash: Multihash) -> Entry {
     let body = batch::encode([Command::Put { multihash, length: 7, inline: None }], BatchLimits::default()).unwrap();
     let position = Position { term: Term(1), index: LogIndex(1) };
     let digest = BodyDigest::of(&body);
-    Entry { head: EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest), body }
+    Entry { head: EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, digest), body }
 }

@@ -1,6 +1,6 @@
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::BatchLimits;
-use blockraft_types::{ChainDigest, EntryHead, LogIndex, Position, Term};
+use blockraft_types::{ChainDigest, EntryMetadata, LogIndex, Position, Term};
 
 use super::*;
 
@@ -16,12 +16,12 @@ fn entry(index: u64, body: Bytes) -> Entry {
     let position = Position { term: Term(1), index: LogIndex(index) };
     let digest = BodyDigest::of(&body);
     let genesis = ChainDigest::from_bytes([0; 16]);
-    Entry { head: EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest), body }
+    Entry { head: EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, digest), body }
 }
 
 #[test]
 fn a_body_is_decoded_once_until_its_entry_is_applied() {
-    let bodies = DecodedBodies::default();
+    let bodies = DecodedEntryCache::default();
     let body = body(1);
     let first = bodies.decode(&body);
     let entry = entry(1, body);
@@ -33,7 +33,7 @@ fn a_body_is_decoded_once_until_its_entry_is_applied() {
 
 #[test]
 fn bodies_that_nobody_applies_take_no_more_than_their_space() {
-    let bodies = DecodedBodies::default();
+    let bodies = DecodedEntryCache::default();
     for number in 0..1_000 {
         bodies.decode(&body(number));
     }
@@ -44,7 +44,7 @@ fn bodies_that_nobody_applies_take_no_more_than_their_space() {
 
 #[test]
 fn what_is_applied_makes_space() {
-    let bodies = DecodedBodies::default();
+    let bodies = DecodedEntryCache::default();
     for number in 0..1_000 {
         let body = body(number);
         bodies.decode(&body);
@@ -56,7 +56,7 @@ fn what_is_applied_makes_space() {
 
 #[test]
 fn a_block_that_is_not_what_it_is_called_is_left_out_and_makes_the_body_false() {
-    let decoded = DecodedBody::new(&false_body());
+    let decoded = DecodedEntryBody::new(&false_body());
     assert!(decoded.has_inlined() && !decoded.is_true() && decoded.inlined().is_empty());
 }
 
@@ -69,7 +69,7 @@ fn false_body() -> Bytes {
 
 #[test]
 fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash() {
-    let bodies = DecodedBodies::default();
+    let bodies = DecodedEntryCache::default();
     let entry = entry(1, false_body());
     bodies.receive(&entry.head, &entry.body);
     let decoded = bodies.of(&entry);
@@ -79,7 +79,7 @@ fn a_follower_takes_the_checksums_of_inlined_blocks_and_trusts_the_leaders_hash(
 
 #[test]
 fn a_received_body_with_another_digest_is_trusted_under_neither_digest() {
-    let bodies = DecodedBodies::default();
+    let bodies = DecodedEntryCache::default();
     let sent = entry(1, body(1));
     bodies.receive(&sent.head, &false_body());
     assert!(!bodies.kept().bodies.contains_key(&sent.head.body_digest));
@@ -99,13 +99,13 @@ fn inlining(puts: &[(&Block, &'static str)]) -> Bytes {
 fn a_body_needs_no_hash_only_if_it_inlines_exactly_the_hashed_blocks() {
     let [one, two] = ["one", "two"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes));
     let body = inlining(&[(&one, "one"), (&two, "two")]);
-    let decoded = DecodedBody::of_hashed(&body, &[one.clone(), two.clone()]).unwrap();
+    let decoded = DecodedEntryBody::of_hashed(&body, &[one.clone(), two.clone()]).unwrap();
     let inlined: Vec<Block> = decoded.inlined().iter().map(|block| block.clone().verify().unwrap()).collect();
     assert_eq!(inlined, [one.clone(), two.clone()]);
     for hashed in [vec![], vec![&one], vec![&two, &one], vec![&one, &two, &two]] {
         let hashed: Vec<Block> = hashed.into_iter().cloned().collect();
-        assert!(DecodedBody::of_hashed(&body, &hashed).is_none(), "{hashed:?}");
-        assert!(DecodedBodies::default().decode_own(&body, &hashed).is_true(), "{hashed:?}");
+        assert!(DecodedEntryBody::of_hashed(&body, &hashed).is_none(), "{hashed:?}");
+        assert!(DecodedEntryCache::default().decode_own(&body, &hashed).is_true(), "{hashed:?}");
     }
 }
 
@@ -113,7 +113,7 @@ fn a_body_needs_no_hash_only_if_it_inlines_exactly_the_hashed_blocks() {
 fn a_name_or_bytes_that_changed_after_the_hash_make_an_own_body_false() {
     let [one, two] = ["one", "two"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes));
     for body in [inlining(&[(&one, "onf")]), inlining(&[(&two, "one")])] {
-        let decoded = DecodedBodies::default().decode_own(&body, core::slice::from_ref(&one));
+        let decoded = DecodedEntryCache::default().decode_own(&body, core::slice::from_ref(&one));
         assert!(!decoded.is_true() && decoded.inlined().is_empty());
     }
 }

@@ -8,13 +8,13 @@ use blockraft_catalog::{
     ReferenceChange, ReferenceTarget, Request, SnapshotImporter, Table,
 };
 use blockraft_protocol::snapshot::encode_rows;
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, Membership, Position, Term};
 
 use super::*;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::BlockPayload;
 use crate::member::snapshot::{SnapshotImportJob, manifest_of, perform, received_chunk, sent_row};
-use crate::payloads::{ExchangeInput, SealOutcome};
+use crate::payloads::{ExchangeInput, SnapshotSealOutcome};
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
 
@@ -29,7 +29,7 @@ fn apply(catalog: &mut Catalog<Arc<dyn Table>>, requests: impl IntoIterator<Item
     let state = catalog.state();
     let position = Position { term: Term(1), index: state.position.index.next() };
     let digest = BodyDigest::of(&body);
-    let head = EntryHead::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
+    let head = EntryMetadata::chained(state.chain, position, EntryKind::Command, body.len() as u32, digest);
     catalog.apply(&[Entry { head, body }], |_| None).unwrap();
 }
 
@@ -66,10 +66,10 @@ fn carry(
     source: &Catalog<Arc<dyn Table>>,
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     rows_max: usize,
-) -> (Vec<(usize, usize)>, SealOutcome) {
+) -> (Vec<(usize, usize)>, SnapshotSealOutcome) {
     let reader = source.reader();
     let export = reader.export().unwrap();
-    let mut chunks = ExportReader::new(&export).unwrap();
+    let mut chunks = SnapshotExportReader::new(&export).unwrap();
     let mut after = None;
     let mut sizes = Vec::new();
     loop {
@@ -80,13 +80,13 @@ fn carry(
         assert_eq!(received, chunk);
         // The data plane drops any other chunk.
         assert!(after.iter().chain(rows.iter().map(|row| &row.multihash)).is_sorted_by(|name, next| name < next));
-        assert!(chunk.rest == MoreRows::Nothing || !rows.is_empty());
+        assert!(chunk.rest == ChunkContinuation::Nothing || !rows.is_empty());
         assert!(chunk.clients.len() < 2 * RECORD_BYTES_MAX);
-        sizes.push((rows.len(), ChunkExtras::decode(&chunk.clients).unwrap().records.len()));
+        sizes.push((rows.len(), SnapshotChunkExtras::decode(&chunk.clients).unwrap().records.len()));
         after = chunk.rows.last().map(|row| row.named.name).or(after);
         let rest = chunk.rest;
         perform::<BlockPayload>(importer, SnapshotImportJob::Import(received)).unwrap();
-        if rest == MoreRows::Nothing {
+        if rest == ChunkContinuation::Nothing {
             break;
         }
     }
@@ -104,7 +104,7 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     let mut target = open();
     let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
     // A pin has three records when it is complete, a reference has one, and so have the totals.
-    assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], SealOutcome::Whole));
+    assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], SnapshotSealOutcome::Whole));
     let state = source.state();
     target.install(state.position, state.chain).unwrap();
     let source = source.reader();
@@ -119,7 +119,7 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
 fn references_without_any_block_come_with_the_only_chunk() {
     let source = filled(0, 3);
     let mut target = open();
-    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], SealOutcome::Whole));
+    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], SnapshotSealOutcome::Whole));
     target.install(source.state().position, source.state().chain).unwrap();
     let name = Label::new("1").unwrap();
     let found: Option<Reference> = target.reader().reference(&name).unwrap().value;
@@ -138,7 +138,7 @@ fn many_records_over_few_blocks_come_in_bounded_chunks() {
         (0..50).for_each(|batch| apply(&mut source, (batch * 100..(batch + 1) * 100).map(reference)));
         let mut target = open();
         let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
-        assert_eq!(sealed, SealOutcome::Whole);
+        assert_eq!(sealed, SnapshotSealOutcome::Whole);
         let markers = sizes.iter().map(|(rows, _)| rows).sum::<usize>() - blocks as usize;
         assert!(markers > 0, "{sizes:?}");
         target.install(source.state().position, source.state().chain).unwrap();
@@ -155,7 +155,7 @@ fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_block_refs_to
         assert!(Multihash::of(hash, b"block") < row.named.name, "{hash}");
     }
     assert!(needs_no_payload(&row.block_refs) && !needs_no_payload(&[]));
-    let received = |row| received_chunk(None, MoreRows::More, &encode_rows(&[row], &[]).into());
+    let received = |row| received_chunk(None, ChunkContinuation::More, &encode_rows(&[row], &[]).into());
     received(sent_row(&row)).unwrap();
     row.named.name = leaf(0).multihash;
     received(sent_row(&row)).unwrap_err();
@@ -169,8 +169,8 @@ fn a_snapshot_without_gradual_pins_is_read_from_any_position() {
     let reader = source.reader();
     let export = reader.export().unwrap();
     let middle = export.rows(None, 10).unwrap().next;
-    let chunk = ExportReader::new(&export).unwrap().chunk(middle, 100, u64::MAX).unwrap().unwrap();
-    assert_eq!((chunk.rows.len(), chunk.rest, chunk.clients), (10, MoreRows::Nothing, Bytes::new()));
+    let chunk = SnapshotExportReader::new(&export).unwrap().chunk(middle, 100, u64::MAX).unwrap().unwrap();
+    assert_eq!((chunk.rows.len(), chunk.rest, chunk.clients), (10, ChunkContinuation::Nothing, Bytes::new()));
 }
 
 #[test]
@@ -180,8 +180,8 @@ fn wrong_records_cost_the_snapshot_and_not_the_member() {
     let mut importer = target.importer();
     let reader = source.reader();
     let export = reader.export().unwrap();
-    let mut chunk = ExportReader::new(&export).unwrap().chunk(None, 10, u64::MAX).unwrap().unwrap();
-    let mut extras = ChunkExtras::decode(&chunk.clients).unwrap();
+    let mut chunk = SnapshotExportReader::new(&export).unwrap().chunk(None, 10, u64::MAX).unwrap().unwrap();
+    let mut extras = SnapshotChunkExtras::decode(&chunk.clients).unwrap();
     extras.records.reverse();
     chunk.clients = extras.encode();
     assert!(matches!(
@@ -190,5 +190,5 @@ fn wrong_records_cost_the_snapshot_and_not_the_member() {
     ));
     let manifest = manifest_of(export.manifest(), &Membership::default());
     let sealed = perform::<BlockPayload>(&mut importer, SnapshotImportJob::Seal(manifest)).unwrap();
-    assert!(matches!(sealed, Some(ExchangeInput::ImportSealed { outcome: SealOutcome::Broken })));
+    assert!(matches!(sealed, Some(ExchangeInput::ImportSealed { outcome: SnapshotSealOutcome::Broken })));
 }

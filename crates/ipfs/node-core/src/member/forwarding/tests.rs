@@ -1,5 +1,5 @@
 use blockraft_catalog::{DagOutcome, Outcome, RecordedOutcome};
-use blockraft_driver::{GateRefusal, NotProposed as DriverNotProposed};
+use blockraft_driver::{GateRefusal, ProposalRejection as DriverNotProposed};
 use blockraft_types::{LogIndex, Term};
 
 use super::*;
@@ -13,9 +13,9 @@ fn each_outcome_reads_the_same_at_the_leader_and_at_the_node_that_asked() {
     let command_outcomes = [
         BatchOutcome::Committed { position, outcomes },
         BatchOutcome::Committed { position, outcomes: mixed },
-        not_proposed(NotProposed::DiskFull),
-        not_proposed(NotProposed::OtherTerm { term: Term(5) }),
-        not_proposed(NotProposed::Invalid),
+        not_proposed(ProposalRejection::DiskFull),
+        not_proposed(ProposalRejection::OtherTerm { term: Term(5) }),
+        not_proposed(ProposalRejection::Invalid),
     ];
     for command_outcome in command_outcomes {
         assert_eq!(BatchOutcome::of_reply(command_outcome.clone().into_reply()), command_outcome);
@@ -27,7 +27,7 @@ fn each_outcome_reads_the_same_at_the_leader_and_at_the_node_that_asked() {
 #[test]
 fn a_full_disk_is_called_a_full_disk() {
     let refused = ProposeError::NotProposed { reason: DriverNotProposed::Gate(GateRefusal::NoSpace), leader: None };
-    let expected = BatchOutcome::NotProposed { reason: NotProposed::DiskFull, leader: None };
+    let expected = BatchOutcome::NotProposed { reason: ProposalRejection::DiskFull, leader: None };
     assert_eq!(BatchOutcome::of_proposal(Err(refused)), expected);
 }
 

@@ -3,14 +3,19 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::MemoryTable;
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_types::{BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, EntryKind, EntryMetadata, GroupId, Position, Term};
 
 use super::*;
 
 fn machine() -> CatalogMachine {
     let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
     let catalog = Catalog::open(table, GroupId(0), GENESIS).unwrap();
-    CatalogMachine::new(catalog, Arc::new(InlinePending::new(0)), Arc::new(AppliedFeed::new().0), Arc::default())
+    CatalogMachine::new(
+        catalog,
+        Arc::new(PendingInlineBlocks::new(0)),
+        Arc::new(AppliedEntrySender::new().0),
+        Arc::default(),
+    )
 }
 
 fn block(number: usize) -> Block {
@@ -26,7 +31,7 @@ fn entry(machine: &CatalogMachine, commands: impl IntoIterator<Item = Command>) 
     let body = batch::encode(commands, BatchLimits::default()).unwrap();
     machine.bodies.decode(&body);
     let position = Position { term: Term(1), index: LogIndex(1) };
-    let head = EntryHead::chained(GENESIS, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(GENESIS, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     Entry { head, body }
 }
 

@@ -15,14 +15,14 @@ use crate::member::freshness::MonotonicTime;
 /// next rounds are treated alike.
 #[derive(Debug, Default)]
 pub struct InliningPolicy {
-    until: Mutex<LimitDeadlines>,
+    until: Mutex<InliningLimitDeadlines>,
     /// Whether short blocks are inlined under any load.
     keeps_short: AtomicBool,
 }
 
 /// When each limit expires, as the time since the node's start.
 #[derive(Debug, Default)]
-struct LimitDeadlines {
+struct InliningLimitDeadlines {
     short_only: Duration,
     tiny_only: Duration,
 }

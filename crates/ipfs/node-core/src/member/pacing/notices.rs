@@ -16,7 +16,7 @@ use crate::member::freshness::MonotonicTime;
 
 /// Decides which notices wait, for up to twice [`HOLD`].
 #[derive(Debug, Default)]
-pub struct NoticePacer {
+pub struct CommitNoticePacer {
     peers: BTreeMap<NodeId, PeerNoticeState>,
 }
 
@@ -33,8 +33,8 @@ pub struct CommitNotice {
 
 /// What happens to a message.
 #[derive(Clone, Copy, Debug)]
-pub enum NoticeAction {
-    /// The message is held. Call [`NoticePacer::take_overdue`] now and after each [`HOLD`], while any notice is held.
+pub enum CommitNoticeAction {
+    /// The message is held. Call [`CommitNoticePacer::take_overdue`] now and after each [`HOLD`], while any notice is held.
     Held,
     /// Send the notice, if any, and then the message.
     After(Option<CommitNotice>),
@@ -48,17 +48,17 @@ struct PeerNoticeState {
     noticed_at: Option<Duration>,
     /// Whether an append followed the last notice within [`HOLD`].
     appends_follow: bool,
-    held: Option<HeldNotice>,
+    held: Option<DelayedCommitNotice>,
 }
 
 #[derive(Debug)]
-struct HeldNotice {
+struct DelayedCommitNotice {
     notice: CommitNotice,
     /// Whether the notice was already held at the last check for overdue notices.
     is_overdue: bool,
 }
 
-impl NoticePacer {
+impl CommitNoticePacer {
     /// Decides whether an outgoing message is held or sent.
     pub fn pass(
         &mut self,
@@ -66,7 +66,7 @@ impl NoticePacer {
         to: NodeId,
         group: GroupId,
         message: &Message,
-    ) -> NoticeAction {
+    ) -> CommitNoticeAction {
         let peer = self.peers.entry(to).or_default();
         let held = peer.held.take();
         match *message {
@@ -79,8 +79,8 @@ impl NoticePacer {
                 }
                 if peer.appends_follow {
                     let is_overdue = held.is_some_and(|held| held.is_overdue);
-                    peer.held = Some(HeldNotice { notice: CommitNotice { to, group, heartbeat }, is_overdue });
-                    return NoticeAction::Held;
+                    peer.held = Some(DelayedCommitNotice { notice: CommitNotice { to, group, heartbeat }, is_overdue });
+                    return CommitNoticeAction::Held;
                 }
             }
             Message::AppendEntries(_) => {
@@ -88,9 +88,9 @@ impl NoticePacer {
                     peer.appends_follow = now < noticed_at + HOLD;
                 }
             }
-            _ => return NoticeAction::After(held.map(|held| held.notice)),
+            _ => return CommitNoticeAction::After(held.map(|held| held.notice)),
         }
-        NoticeAction::After(None)
+        CommitNoticeAction::After(None)
     }
 
     /// Sends the notices that were already held at the previous call. Returns whether others remain.

@@ -12,7 +12,7 @@ use crate::member::freshness::MonotonicTime;
 
 /// Decides when the next round begins.
 #[derive(Clone, Debug, Default)]
-pub struct RoundSchedule {
+pub struct WriteRoundSchedule {
     /// The writes in rounds that haven't ended.
     open: usize,
     /// Incremented when rounds take too long, so that those rounds are no longer counted as open.
@@ -25,14 +25,14 @@ pub struct RoundSchedule {
     expected: Option<(usize, Duration)>,
 }
 
-/// Writes of a round, to be [ended](RoundSchedule::end) once.
+/// Writes of a round, to be [ended](WriteRoundSchedule::end) once.
 #[derive(Clone, Copy, Debug)]
-pub struct OpenWrites {
+pub struct InFlightRoundWrites {
     epoch: u64,
     writes: usize,
 }
 
-impl RoundSchedule {
+impl WriteRoundSchedule {
     /// Until when the next round waits; `None` if the round is due. `waiting` has the writes of each caller, and zero for a
     /// caller that must not wait. Ask again after each new caller, and after the end of each round.
     pub fn wait(
@@ -57,16 +57,16 @@ impl RoundSchedule {
     }
 
     /// Begins a round with the given number of writes.
-    pub const fn begin(&mut self, MonotonicTime(now): MonotonicTime, writes: usize) -> OpenWrites {
+    pub const fn begin(&mut self, MonotonicTime(now): MonotonicTime, writes: usize) -> InFlightRoundWrites {
         self.open += writes;
         self.begun = now;
         self.writes = self.open;
         self.expected = None;
-        OpenWrites { epoch: self.epoch, writes }
+        InFlightRoundWrites { epoch: self.epoch, writes }
     }
 
     /// Ends a round.
-    pub const fn end(&mut self, round: OpenWrites) {
+    pub const fn end(&mut self, round: InFlightRoundWrites) {
         if round.epoch == self.epoch {
             self.open = self.open.saturating_sub(round.writes);
         }

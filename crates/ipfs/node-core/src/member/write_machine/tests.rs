@@ -1,6 +1,6 @@
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::Outcome;
-use blockraft_types::{LogIndex, Sequence, SessionId, Term};
+use blockraft_types::{LogIndex, SessionId, SessionSequenceNumber, Term};
 
 use super::*;
 
@@ -20,7 +20,7 @@ fn block(bytes: usize) -> Block {
 
 fn request_id() -> RequestId {
     let session = SessionId { opened: LogIndex(3), number: 0 };
-    RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) }
+    RequestId { session, sequence: SessionSequenceNumber(1), first_unanswered: SessionSequenceNumber(1) }
 }
 
 fn position(index: u64) -> Position {
@@ -39,7 +39,7 @@ const fn unknown() -> CommandOutcome {
     CommandOutcome::Unknown { reason: "contact with the leader was lost after forwarding" }
 }
 
-const fn refused(reason: NotProposed) -> CommandOutcome {
+const fn refused(reason: ProposalRejection) -> CommandOutcome {
     CommandOutcome::NotProposed { reason, leader: None }
 }
 
@@ -97,8 +97,8 @@ fn a_diverted_block_is_refused_at_once_if_the_leader_is_full_too() {
     machine.divert_above(10);
     machine.admitted(at(0).now);
     machine.spread(Some(Err(PutFailure::Full)), at(1));
-    assert!(matches!(machine.submitted(refused(NotProposed::Overloaded), at(2)), WriteStep::Pause { .. }));
-    let refused = error(machine.submitted(refused(NotProposed::DiskFull), at(50)));
+    assert!(matches!(machine.submitted(refused(ProposalRejection::Overloaded), at(2)), WriteStep::Pause { .. }));
+    let refused = error(machine.submitted(refused(ProposalRejection::DiskFull), at(50)));
     assert!(matches!(refused, WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. }), "{refused:?}");
 }
 
@@ -140,7 +140,7 @@ fn a_short_block_rides_in_the_entry() {
 fn a_visible_block_with_a_whole_copy_needs_no_entry() {
     let (mut machine, step) = WriteMachine::put(None, block(101), true, &limits());
     assert_eq!(step, WriteStep::Confirm);
-    assert_eq!(machine.confirmed(ConfirmedPresence::Present(position(8)), at(1)), WriteStep::CheckCopy);
+    assert_eq!(machine.confirmed(BlockPresenceCheck::Present(position(8)), at(1)), WriteStep::CheckCopy);
     let WriteStep::Respond(Ok(done)) = machine.checked(LocalCopyState::Whole) else { panic!("it is there") };
     assert_eq!(done.settled, RecordedOutcome { outcome: Outcome::AlreadyPresent, position: position(8) });
 }
@@ -148,7 +148,7 @@ fn a_visible_block_with_a_whole_copy_needs_no_entry() {
 #[test]
 fn a_visible_block_without_a_whole_copy_is_written_anew() {
     let (mut machine, _) = WriteMachine::put(None, block(101), true, &limits());
-    assert_eq!(machine.confirmed(ConfirmedPresence::Present(position(8)), at(1)), WriteStep::CheckCopy);
+    assert_eq!(machine.confirmed(BlockPresenceCheck::Present(position(8)), at(1)), WriteStep::CheckCopy);
     assert_eq!(machine.checked(LocalCopyState::Doubtful), WriteStep::Admit);
     assert!(matches!(machine.admitted(at(2).now), WriteStep::Spread(_)));
 }
@@ -156,7 +156,7 @@ fn a_visible_block_without_a_whole_copy_is_written_anew() {
 #[test]
 fn who_finds_no_quorum_to_confirm_a_block_does_not_write_it() {
     let (mut machine, _) = WriteMachine::put(None, block(101), true, &limits());
-    let error = error(machine.confirmed(ConfirmedPresence::Nothing, at(10_000)));
+    let error = error(machine.confirmed(BlockPresenceCheck::Nothing, at(10_000)));
     assert!(matches!(error, WriteError::NotProposed { reason: NotProposedReason::NoQuorum, leader: Some(LEADER), .. }));
 }
 
@@ -167,7 +167,7 @@ fn a_put_of_a_session_always_goes_through_the_log_and_carries_bytes_only_if_they
     assert_eq!(step, WriteStep::CheckCopy);
     assert_eq!(machine.checked(LocalCopyState::Whole), WriteStep::Admit);
     assert!(matches!(machine.admitted(at(0).now), WriteStep::Submit(Request { request_id: Some(_), .. })));
-    assert_eq!(machine.submitted(refused(NotProposed::Overloaded), at(1)), WriteStep::Spread(block));
+    assert_eq!(machine.submitted(refused(ProposalRejection::Overloaded), at(1)), WriteStep::Spread(block));
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn what_surely_is_in_no_log_is_submitted_again_after_longer_and_longer_pauses() 
     let mut machine = submitted(None, delete());
     for (now, until) in [(0, 10), (10, 30), (30, 70), (70, 150), (150, 310), (310, 510), (510, 710)] {
         let pause = WriteStep::Pause { until: MonotonicTime(Duration::from_millis(until)) };
-        assert_eq!(machine.submitted(refused(NotProposed::NotLeader), at(now)), pause);
+        assert_eq!(machine.submitted(refused(ProposalRejection::NotLeader), at(now)), pause);
         assert!(matches!(machine.resumed(at(until)), WriteStep::Submit(_)));
     }
 }
@@ -194,8 +194,8 @@ fn what_surely_is_in_no_log_is_submitted_again_after_longer_and_longer_pauses() 
 #[test]
 fn a_try_without_time_for_a_response_is_not_made() {
     let mut machine = submitted(None, delete());
-    assert!(matches!(machine.submitted(refused(NotProposed::NotLeader), at(9_700)), WriteStep::Pause { .. }));
-    let error = error(machine.submitted(refused(NotProposed::DiskFull), at(9_740)));
+    assert!(matches!(machine.submitted(refused(ProposalRejection::NotLeader), at(9_700)), WriteStep::Pause { .. }));
+    let error = error(machine.submitted(refused(ProposalRejection::DiskFull), at(9_740)));
     assert!(matches!(error, WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. }));
 }
 
@@ -218,7 +218,7 @@ fn an_unknown_outcome_is_asked_about_again_in_a_session_and_if_it_does_no_harm()
         assert!(matches!(machine.submitted(unknown(), at(1)), WriteStep::Pause { .. }));
         assert!(matches!(machine.resumed(at(11)), WriteStep::Submit(_)));
         // The first attempt may have succeeded, and no later result proves the opposite.
-        let error = error(machine.submitted(refused(NotProposed::NotLeader), at(9_900)));
+        let error = error(machine.submitted(refused(ProposalRejection::NotLeader), at(9_900)));
         assert!(matches!(error, WriteError::Unknown { .. }), "{error:?}");
     }
 }
@@ -251,7 +251,7 @@ fn a_request_id_that_another_command_used_is_refused_by_name() {
 fn a_node_that_stops_says_that_nothing_happened_only_if_that_is_sure() {
     let stopping = NodeView { is_stopping: true, ..at(1) };
     let mut machine = submitted(Some(request_id()), delete());
-    assert_eq!(error(machine.clone().submitted(refused(NotProposed::Stopping), stopping)), WriteError::Stopping);
+    assert_eq!(error(machine.clone().submitted(refused(ProposalRejection::Stopping), stopping)), WriteError::Stopping);
     assert!(matches!(machine.submitted(unknown(), at(1)), WriteStep::Pause { .. }));
     assert!(matches!(error(machine.resumed(stopping)), WriteError::Unknown { .. }));
 }

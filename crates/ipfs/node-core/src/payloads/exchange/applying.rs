@@ -3,14 +3,14 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::WriteSpace;
-use crate::payloads::exchange::Exchange;
-use crate::payloads::ledger::LogEnd;
+use crate::payloads::effect::WriteSpaceAllowance;
+use crate::payloads::exchange::PayloadExchange;
+use crate::payloads::ledger::LogProtectionEnd;
 use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;
 use crate::payloads::retained_log::RetentionCost;
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     pub(super) fn entry_applied(&mut self, index: LogIndex, created: &[Multihash], deleted: &[Multihash]) {
         self.applied = self.applied.max(index);
         self.exports.charge(index, RetentionCost::of_commands(created.len() + deleted.len()));
@@ -18,7 +18,7 @@ impl<P: Payload> Exchange<P> {
             self.ledger.created(*name);
         }
         for named in self.log.applied(index, created) {
-            self.ledger.log_lost(named.name, LogEnd::Applied);
+            self.ledger.log_lost(named.name, LogProtectionEnd::Applied);
         }
         for name in deleted {
             self.ledger.deleted(*name, index);
@@ -29,6 +29,6 @@ impl<P: Payload> Exchange<P> {
     pub(super) fn inline_applied(&mut self, index: LogIndex, payload: P) {
         self.exports.charge(index, RetentionCost { bytes: payload.length().into(), deleted_blocks: 0 });
         let inline_id = self.inlines.add(index, payload.clone());
-        self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpace::Common, &mut self.out);
+        self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpaceAllowance::Common, &mut self.out);
     }
 }

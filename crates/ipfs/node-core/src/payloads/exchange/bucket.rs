@@ -3,14 +3,14 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::WriteSpace;
-use crate::payloads::exchange::Exchange;
-use crate::payloads::ledger::LocalPresence;
+use crate::payloads::effect::WriteSpaceAllowance;
+use crate::payloads::exchange::PayloadExchange;
+use crate::payloads::ledger::LocalBlockPresence;
 use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;
-use crate::payloads::ticket::CheckTicket;
+use crate::payloads::ticket::CatalogQueryId;
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     /// Makes snapshots omit the payload of each row whose [block refs](crate::payloads::ManifestRow::block_refs) pass
     /// `is_left_out`. A full store even drops the payload if the block refs pass `is_dispensable`.
     pub(crate) fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
@@ -20,8 +20,8 @@ impl<P: Payload> Exchange<P> {
 
     /// Begins an eviction of these blocks, and ends any earlier one. Look at the catalog only after this call, and
     /// pass the result to [`evict`](Self::evict).
-    pub fn begin_eviction(&mut self, names: &[Multihash]) -> CheckTicket {
-        let ticket = CheckTicket(self.tickets.draw());
+    pub fn begin_eviction(&mut self, names: &[Multihash]) -> CatalogQueryId {
+        let ticket = CatalogQueryId(self.tickets.draw());
         self.eviction.open(ticket, names, &mut self.ledger);
         ticket
     }
@@ -31,7 +31,7 @@ impl<P: Payload> Exchange<P> {
     ///
     /// A copy stays if the log still has that entry, if the block is in use or was used since the eviction began, or if
     /// too many deletions are under way.
-    pub fn evict(&mut self, ticket: CheckTicket, packed: &[(Multihash, LogIndex)]) -> Vec<Multihash> {
+    pub fn evict(&mut self, ticket: CatalogQueryId, packed: &[(Multihash, LogIndex)]) -> Vec<Multihash> {
         let budget = self.config.reclaims_max.saturating_sub(self.reclamation.checking() + self.ledger.reclaiming());
         self.eviction.close(ticket, packed, budget, (&mut self.ledger, &mut self.out))
     }
@@ -39,7 +39,7 @@ impl<P: Payload> Exchange<P> {
     /// Whether a store operation is in progress for any of the blocks.
     #[must_use]
     pub fn is_busy_with(&self, names: &[Multihash]) -> bool {
-        names.iter().any(|name| self.ledger.presence(*name) == LocalPresence::Busy)
+        names.iter().any(|name| self.ledger.presence(*name) == LocalBlockPresence::Busy)
     }
 
     /// The blocks whose repair is under way.
@@ -58,7 +58,7 @@ impl<P: Payload> Exchange<P> {
     pub fn repair_with(&mut self, payload: P) {
         self.repair(payload.named());
         if self.repairs.is_open(payload.name()) {
-            self.ledger.store(payload, PayloadWaiter::Fetch, WriteSpace::Common, &mut self.out);
+            self.ledger.store(payload, PayloadWaiter::Fetch, WriteSpaceAllowance::Common, &mut self.out);
         }
         self.process_changes();
     }

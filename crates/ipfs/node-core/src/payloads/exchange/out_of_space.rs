@@ -3,12 +3,12 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
-use crate::payloads::effect::{ExchangeEffect, WriteSpace};
-use crate::payloads::exchange::Exchange;
+use crate::payloads::effect::{ExchangeEffect, WriteSpaceAllowance};
+use crate::payloads::exchange::PayloadExchange;
 use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::{BlockDescriptor, Payload};
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     /// Follows up a write that failed for lack of space; to be called after each tick.
     ///
     /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
@@ -23,7 +23,7 @@ impl<P: Payload> Exchange<P> {
         if !self.is_full()
             && let Some(probe) = self.capacity_monitor.begin_probe(refused, &mut self.tickets, hash)
         {
-            self.ledger.store(probe, PayloadWaiter::Probe, WriteSpace::Common, &mut self.out);
+            self.ledger.store(probe, PayloadWaiter::Probe, WriteSpaceAllowance::Common, &mut self.out);
             self.process_changes();
         }
     }

@@ -3,12 +3,12 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::exchange::Exchange;
+use crate::payloads::exchange::PayloadExchange;
 use crate::payloads::payload::Payload;
 use crate::payloads::replication_lag::ReplicationLag;
 use crate::payloads::status::{ExchangeStatus, SnapshotImportStatus, StoreStatus};
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     /// Whether a repair could get any member's copy: all members are connected, and the store has free space.
     #[must_use]
     pub fn can_repair_from_all(&self) -> bool {

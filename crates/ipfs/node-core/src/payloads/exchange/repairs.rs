@@ -3,12 +3,12 @@
 use blockraft_blocks::Multihash;
 
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::exchange::{Exchange, RepairOutcome};
+use crate::payloads::exchange::{PayloadExchange, RepairOutcome};
 use crate::payloads::fetch::FetchPurpose;
 use crate::payloads::ledger::record::LeaseHolder;
 use crate::payloads::payload::{BlockDescriptor, Payload};
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     pub(super) fn repair(&mut self, named: BlockDescriptor) {
         if self.repairs.is_open(named.name) {
             return;

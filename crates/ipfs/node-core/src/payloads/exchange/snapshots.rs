@@ -1,21 +1,21 @@
 //! Events and messages about snapshots.
 
-use blockraft_types::{LostTail, NodeId, Position};
+use blockraft_types::{LostLogTail, NodeId, Position};
 
-use crate::payloads::exchange::Exchange;
+use crate::payloads::exchange::PayloadExchange;
 use crate::payloads::input::ExchangeInput;
-use crate::payloads::ledger::LogEnd;
+use crate::payloads::ledger::LogProtectionEnd;
 use crate::payloads::message::ExchangeMessage;
 use crate::payloads::payload::Payload;
 use crate::payloads::snapshot_import::{ImportContext, SnapshotImport};
-use crate::payloads::ticket::ExportTicket;
+use crate::payloads::ticket::SnapshotExportId;
 
-impl<P: Payload> Exchange<P> {
+impl<P: Payload> PayloadExchange<P> {
     /// Delays the sweep for orphans until an entry or a snapshot has replaced the lost tail of the log. Call this
     /// before the replay.
     ///
     /// A full store still drops the blocks that a snapshot doesn't name.
-    pub(crate) const fn await_lost_tail(&mut self, lost: LostTail) {
+    pub(crate) const fn await_lost_tail(&mut self, lost: LostLogTail) {
         self.reclamation.log_lost(lost);
     }
 
@@ -62,7 +62,7 @@ impl<P: Payload> Exchange<P> {
             ExchangeMessage::ExportGone(export) => self.importing(|import, round| import.gone(export, round)),
             ExchangeMessage::ExportClosed(export) => {
                 if let Some(counter) = self.tickets.own(export) {
-                    self.exports.closed(from, ExportTicket(counter), &mut self.out);
+                    self.exports.closed(from, SnapshotExportId(counter), &mut self.out);
                 }
             }
             ExchangeMessage::ExportNeeded(needed) => {
@@ -94,7 +94,7 @@ impl<P: Payload> Exchange<P> {
     fn installed(&mut self, position: Position) {
         self.applied = self.applied.max(position.index);
         for named in self.log.compact(position.index) {
-            self.ledger.log_lost(named.name, LogEnd::Compacted);
+            self.ledger.log_lost(named.name, LogProtectionEnd::Compacted);
         }
         while self.ledger.compacted(position.index) < position.index {}
         self.ledger.forget_rows();

@@ -1,9 +1,9 @@
 //! Updates the state of the whole store from the result of a write or a removal.
 
-use crate::payloads::effect::WriteSpace;
+use crate::payloads::effect::WriteSpaceAllowance;
 use crate::payloads::input::StoreFailure;
 use crate::payloads::ledger::BlockLedger;
-use crate::payloads::ledger::record::{GraceState, StorageState};
+use crate::payloads::ledger::record::{GracePeriodState, StorageState};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 
 impl<P: Payload> BlockLedger<P> {
@@ -11,8 +11,8 @@ impl<P: Payload> BlockLedger<P> {
         self.capacity.assume_full(length);
     }
 
-    pub(super) fn note_write(&mut self, length: u32, space: WriteSpace, result: Result<(), StoreFailure>) {
-        if result.is_ok() && space == WriteSpace::Common {
+    pub(super) fn note_write(&mut self, length: u32, space: WriteSpaceAllowance, result: Result<(), StoreFailure>) {
+        if result.is_ok() && space == WriteSpaceAllowance::Common {
             self.capacity.accept();
         }
         self.note_failure(length, result);
@@ -23,7 +23,7 @@ impl<P: Payload> BlockLedger<P> {
         let Some(record) = self.records.get_mut(&probe.name) else { return };
         match result {
             Ok(()) => {
-                record.grace = GraceState::Forfeited;
+                record.grace = GracePeriodState::Forfeited;
                 self.capacity.probe_succeeded(self.now);
             }
             Err(StoreFailure::Full) => {

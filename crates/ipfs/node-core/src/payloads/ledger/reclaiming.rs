@@ -4,13 +4,13 @@ use blockraft_blocks::Multihash;
 
 use crate::payloads::effect::ExchangeEffect;
 use crate::payloads::ledger::BlockLedger;
-use crate::payloads::ledger::record::{CatalogVisibility, GraceState, StorageState};
+use crate::payloads::ledger::record::{CatalogVisibility, GracePeriodState, StorageState};
 use crate::payloads::payload::Payload;
-use crate::payloads::ticket::CheckTicket;
+use crate::payloads::ticket::CatalogQueryId;
 
 impl<P: Payload> BlockLedger<P> {
     /// Takes up to `limit` due blocks for a row query with `ticket`.
-    pub(crate) fn check_due(&mut self, ticket: CheckTicket, limit: usize) -> Vec<Multihash> {
+    pub(crate) fn check_due(&mut self, ticket: CatalogQueryId, limit: usize) -> Vec<Multihash> {
         let names: Vec<Multihash> = core::iter::from_fn(|| self.due.pop(self.now)).take(limit).collect();
         for name in &names {
             if let Some(record) = self.records.get_mut(name) {
@@ -26,7 +26,7 @@ impl<P: Payload> BlockLedger<P> {
     pub(crate) fn row_checked(
         &mut self,
         name: Multihash,
-        ticket: CheckTicket,
+        ticket: CatalogQueryId,
         absent: bool,
         out: &mut Vec<ExchangeEffect<P>>,
     ) {
@@ -67,7 +67,7 @@ impl<P: Payload> BlockLedger<P> {
         }
         for name in victims {
             if let Some(record) = self.records.get_mut(&name) {
-                record.grace = GraceState::Forfeited;
+                record.grace = GracePeriodState::Forfeited;
                 self.settle(name);
             }
         }

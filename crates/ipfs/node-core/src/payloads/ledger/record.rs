@@ -1,14 +1,14 @@
 //! A block as tracked by the ledger: state, leases and waiters.
 
-use blockraft_types::{LogIndex, NodeId, RemoteTicket};
+use blockraft_types::{LogIndex, NodeId, RemoteRequestId};
 use smallvec::SmallVec;
 
-use crate::payloads::effect::{StoreIntent, WriteSpace};
+use crate::payloads::effect::{ExistingCopyPolicy, WriteSpaceAllowance};
 use crate::payloads::inline::InlineBodyId;
 use crate::payloads::ledger::schedule::ReclaimDeadline;
 use crate::payloads::ledger::staging::StagingCharge;
 use crate::payloads::status::LeaseCounts;
-use crate::payloads::ticket::CheckTicket;
+use crate::payloads::ticket::CatalogQueryId;
 
 /// The purpose of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(crate) enum PayloadWaiter {
     /// The dissemination of a put at this node.
     Put,
     /// A peer waiting for the receipt of a push.
-    Receipt { to: NodeId, ticket: RemoteTicket },
+    Receipt { to: NodeId, ticket: RemoteRequestId },
     /// An inlined body of an entry.
     Inline(InlineBodyId),
     /// A fetch or a repair.
@@ -50,14 +50,14 @@ pub(super) struct LedgerRecord<P> {
     pub(super) staged_since: Option<u64>,
     /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
     pub(super) trusted_until: u64,
-    pub(super) grace: GraceState,
+    pub(super) grace: GracePeriodState,
     /// Whether the store may have bytes of the block although it hasn't reported any: an entry named the block, or a
     /// write failed half-way.
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
-    pub(super) again: Option<Box<(P, StoreIntent)>>,
+    pub(super) again: Option<Box<(P, ExistingCopyPolicy)>>,
     pub(super) waiters: SmallVec<PayloadWaiter, 1>,
-    pub(super) check: Option<CheckTicket>,
+    pub(super) check: Option<CatalogQueryId>,
     pub(super) due: Option<ReclaimDeadline>,
     /// Set while the block is staged.
     pub(super) charge: Option<StagingCharge>,
@@ -67,7 +67,7 @@ pub(super) struct LedgerRecord<P> {
 pub(super) enum StorageState {
     Unknown,
     Statting,
-    Storing(StoreIntent, WriteSpace),
+    Storing(ExistingCopyPolicy, WriteSpaceAllowance),
     Durable,
     Absent,
     Damaged,
@@ -82,7 +82,7 @@ pub(super) enum CatalogVisibility {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum GraceState {
+pub(super) enum GracePeriodState {
     /// The grace period, or only the minimum age for an eviction if the block is surplus.
     Granted,
     /// The grace period, even if the block is surplus. A node that catches up may be about to need the orphans in its store.
@@ -102,7 +102,7 @@ impl<P> LedgerRecord<P> {
             held_until: LogIndex::ZERO,
             staged_since: None,
             trusted_until: 0,
-            grace: GraceState::Granted,
+            grace: GracePeriodState::Granted,
             is_suspected: false,
             again: None,
             waiters: SmallVec::new(),
@@ -114,12 +114,12 @@ impl<P> LedgerRecord<P> {
 
     /// Whether the block is evicted as soon as it is old enough, because the staging area has no space for it.
     pub(super) fn awaits_eviction(&self) -> bool {
-        self.grace == GraceState::Granted && self.charge == Some(StagingCharge::Surplus)
+        self.grace == GracePeriodState::Granted && self.charge == Some(StagingCharge::Surplus)
     }
 
     /// How the next write treats an existing copy: a copy known to be damaged is overwritten.
-    pub(super) fn intent(&self) -> StoreIntent {
-        if self.state == StorageState::Damaged { StoreIntent::Replace } else { StoreIntent::Keep }
+    pub(super) fn intent(&self) -> ExistingCopyPolicy {
+        if self.state == StorageState::Damaged { ExistingCopyPolicy::Replace } else { ExistingCopyPolicy::Keep }
     }
 }
 

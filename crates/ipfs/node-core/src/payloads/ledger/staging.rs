@@ -5,7 +5,7 @@
 //! finds it after a restart. The log and the store may hold far more of those than the limits allow. They count only as
 //! far as they fit, because otherwise the node would refuse every put until they are deleted.
 
-use crate::payloads::config::ExchangeConfig;
+use crate::payloads::config::PayloadExchangeConfig;
 
 #[derive(Debug)]
 pub(super) struct StagingBudget {
@@ -33,7 +33,7 @@ pub(super) enum StagedLocation {
 }
 
 impl StagingBudget {
-    pub(super) const fn new(config: &ExchangeConfig) -> Self {
+    pub(super) const fn new(config: &PayloadExchangeConfig) -> Self {
         Self {
             blocks: 0,
             bytes: 0,

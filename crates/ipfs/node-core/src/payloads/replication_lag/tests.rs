@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use blockraft_types::{Incarnation, Membership, NodeId};
 
-use super::{CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX, QuorumReserve, ReplicationLag, reserve};
+use super::{CLOSE_BYTES_MAX, CLOSE_ENTRIES_MAX, QuorumSafetyMargin, ReplicationLag, reserve};
 
 fn members(nodes: &[u64]) -> impl Iterator<Item = (NodeId, Incarnation)> {
     nodes.iter().map(|node| (NodeId(*node), Incarnation::from_bytes([1; 16])))
@@ -17,7 +17,7 @@ fn joint(incoming: &[u64], outgoing: &[u64]) -> Membership {
 }
 
 /// The result when the members in `close` are up to date and all others lack a terabyte.
-fn with_close(membership: &Membership, close: &[u64]) -> QuorumReserve {
+fn with_close(membership: &Membership, close: &[u64]) -> QuorumSafetyMargin {
     let lag = |(node, _): (NodeId, Incarnation)| {
         let bytes = if close.contains(&node.0) { 0 } else { 1 << 40 };
         ReplicationLag { node, bytes, entries: 0 }
@@ -25,8 +25,8 @@ fn with_close(membership: &Membership, close: &[u64]) -> QuorumReserve {
     reserve(membership, &membership.members().map(lag).collect::<Vec<_>>())
 }
 
-fn short(far: &[u64]) -> QuorumReserve {
-    QuorumReserve::Short { far: far.iter().copied().map(NodeId).collect::<BTreeSet<_>>() }
+fn short(far: &[u64]) -> QuorumSafetyMargin {
+    QuorumSafetyMargin::Short { far: far.iter().copied().map(NodeId).collect::<BTreeSet<_>>() }
 }
 
 #[test]
@@ -40,28 +40,28 @@ fn close_is_a_bound_in_bytes_and_one_in_entries() {
 #[test]
 fn a_majority_and_one_more_must_be_close() {
     let three = voters(&[1, 2, 3]);
-    assert_eq!(with_close(&three, &[1, 2, 3]), QuorumReserve::Enough);
+    assert_eq!(with_close(&three, &[1, 2, 3]), QuorumSafetyMargin::Enough);
     assert_eq!(with_close(&three, &[1, 3]), short(&[2]));
     let four = voters(&[1, 2, 3, 4]);
-    assert_eq!(with_close(&four, &[1, 2, 3, 4]), QuorumReserve::Enough);
+    assert_eq!(with_close(&four, &[1, 2, 3, 4]), QuorumSafetyMargin::Enough);
     assert_eq!(with_close(&four, &[1, 2, 3]), short(&[4]));
     let five = voters(&[1, 2, 3, 4, 5]);
-    assert_eq!(with_close(&five, &[1, 2, 3, 5]), QuorumReserve::Enough);
+    assert_eq!(with_close(&five, &[1, 2, 3, 5]), QuorumSafetyMargin::Enough);
     assert_eq!(with_close(&five, &[1, 2, 3]), short(&[4, 5]));
 }
 
 #[test]
 fn groups_of_one_and_two_have_nobody_in_reserve_and_nothing_to_warn_of() {
-    assert_eq!(with_close(&voters(&[1]), &[1]), QuorumReserve::Impossible);
-    assert_eq!(with_close(&voters(&[1, 2]), &[1, 2]), QuorumReserve::Impossible);
-    assert_eq!(with_close(&voters(&[1, 2]), &[1]), QuorumReserve::Impossible);
-    assert_eq!(reserve(&Membership::default(), &[]), QuorumReserve::Impossible);
+    assert_eq!(with_close(&voters(&[1]), &[1]), QuorumSafetyMargin::Impossible);
+    assert_eq!(with_close(&voters(&[1, 2]), &[1, 2]), QuorumSafetyMargin::Impossible);
+    assert_eq!(with_close(&voters(&[1, 2]), &[1]), QuorumSafetyMargin::Impossible);
+    assert_eq!(reserve(&Membership::default(), &[]), QuorumSafetyMargin::Impossible);
 }
 
 #[test]
 fn while_two_configurations_are_in_force_both_must_have_enough() {
     let replaced = joint(&[1, 2, 4], &[1, 2, 3]);
-    assert_eq!(with_close(&replaced, &[1, 2, 3, 4]), QuorumReserve::Enough);
+    assert_eq!(with_close(&replaced, &[1, 2, 3, 4]), QuorumSafetyMargin::Enough);
     assert_eq!(with_close(&replaced, &[1, 2, 3]), short(&[4]));
     assert_eq!(with_close(&replaced, &[1, 2, 4]), short(&[3]));
     assert_eq!(with_close(&replaced, &[1, 2]), short(&[3, 4]));
@@ -70,9 +70,9 @@ fn while_two_configurations_are_in_force_both_must_have_enough() {
 #[test]
 fn of_two_configurations_the_one_that_can_have_enough_is_checked() {
     let growing = joint(&[1, 2, 3], &[1, 2]);
-    assert_eq!(with_close(&growing, &[1, 2, 3]), QuorumReserve::Enough);
+    assert_eq!(with_close(&growing, &[1, 2, 3]), QuorumSafetyMargin::Enough);
     assert_eq!(with_close(&growing, &[1, 2]), short(&[3]));
-    assert_eq!(with_close(&joint(&[1, 2], &[1]), &[1]), QuorumReserve::Impossible);
+    assert_eq!(with_close(&joint(&[1, 2], &[1]), &[1]), QuorumSafetyMargin::Impossible);
 }
 
 #[test]

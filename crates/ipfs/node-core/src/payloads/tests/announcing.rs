@@ -1,13 +1,13 @@
 //! When pushes are announced, and announcements that the bytes have overtaken.
 
-use blockraft_types::{NodeId, RemoteTicket};
+use blockraft_types::{NodeId, RemoteRequestId};
 
 use super::fixture::{B, C, Fixture, ME, block, config, fetches, pushes, receipts, ticket_of};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::{ExchangeMessage, PushBegun, PushVerdict, RefusalReason};
-use crate::payloads::{BlockDescriptor, ExchangeConfig, ExchangeEffect, ExchangeInput, PutId};
+use crate::payloads::message::{ExchangeMessage, PayloadPushAnnouncement, PayloadPushResult, PayloadRefusalReason};
+use crate::payloads::{BlockDescriptor, ExchangeEffect, ExchangeInput, PayloadExchangeConfig, PutId};
 
-fn announcements(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteTicket)> {
+fn announcements(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteRequestId)> {
     let announcement = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
         ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(push) } => Some((*to, push.ticket)),
         _ => None,
@@ -16,7 +16,7 @@ fn announcements(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, Re
 }
 
 fn announce(fixture: &mut Fixture, block: BlockDescriptor, counter: u64) {
-    let push = PushBegun { ticket: ticket_of(B, counter), name: block.name, length: block.length };
+    let push = PayloadPushAnnouncement { ticket: ticket_of(B, counter), name: block.name, length: block.length };
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::PushBegun(push) });
 }
 
@@ -32,7 +32,7 @@ fn leader_and_follower_announce_each_push_at_its_start() {
 
 #[test]
 fn announcements_after_their_bytes_leave_capacity_for_others() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { announced_max: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { announced_max: 1, ..config() });
     fixture.pushed(B, block(1), 1);
     announce(&mut fixture, block(1), 1);
     fixture.stored(block(1));
@@ -44,10 +44,10 @@ fn announcements_after_their_bytes_leave_capacity_for_others() {
 
 #[test]
 fn the_announcement_of_a_refused_push_delays_no_fetch() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { arriving_bytes_max: 100, ..config() });
     fixture.pushed(B, block(1), 1);
     fixture.pushed(B, block(2), 2);
-    assert_eq!(receipts(&fixture.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&fixture.effects()), [(B, PayloadPushResult::Refused(PayloadRefusalReason::Full))]);
     announce(&mut fixture, block(2), 2);
     fixture.offer(1, &[block(2)]);
     assert_eq!(fetches(&fixture.store_knows_nothing()).len(), 1);
@@ -65,7 +65,7 @@ fn the_announcement_of_a_push_whose_write_failed_delays_no_fetch() {
 
 #[test]
 fn another_push_of_a_refused_block_is_awaited() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { arriving_bytes_max: 100, ..config() });
     fixture.pushed(B, block(1), 1);
     fixture.pushed(B, block(2), 2);
     announce(&mut fixture, block(2), 3);
@@ -75,7 +75,7 @@ fn another_push_of_a_refused_block_is_awaited() {
 
 #[test]
 fn only_the_latest_refusals_are_remembered() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, announced_max: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { arriving_bytes_max: 100, announced_max: 1, ..config() });
     (1..=3).for_each(|number| fixture.pushed(B, block(number), number));
     announce(&mut fixture, block(3), 3);
     announce(&mut fixture, block(2), 2);

@@ -4,7 +4,7 @@ use blockraft_types::LogIndex;
 
 use super::fixture::{B, C, Fixture, block, config, deletes, fetches, stores};
 use super::snapshots::giving;
-use crate::payloads::message::{ExchangeMessage, ExportNeeded};
+use crate::payloads::message::{ExchangeMessage, SnapshotExportKeepAlive};
 use crate::payloads::{BlockDescriptor, ExchangeEffect, ExchangeInput, LeaseHolder};
 
 /// A follower with block 1 from entry 1, which has applied entry 2.
@@ -56,7 +56,7 @@ fn an_eviction_closes_an_export_only_if_its_receiver_has_disconnected_and_not_re
         // A restarted receiver is connected too, but has forgotten the export.
         fixture.step(ExchangeInput::PeerConnected { peer: disconnected });
         if has_resumed {
-            let message = ExchangeMessage::ExportNeeded(ExportNeeded { export: remote, after: LogIndex(8) });
+            let message = ExchangeMessage::ExportNeeded(SnapshotExportKeepAlive { export: remote, after: LogIndex(8) });
             fixture.step(ExchangeInput::Message { from: B, message });
         }
         fixture.exchange.want_compaction(LogIndex(needed));

@@ -2,8 +2,10 @@
 
 use super::fixture::{B, C, Fixture, ME, block, config, fetches, pushes, receipts, stores};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::{PushVerdict, RefusalReason};
-use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeConfig, ExchangeEffect, ExchangeInput, PutId};
+use crate::payloads::message::{PayloadPushResult, PayloadRefusalReason};
+use crate::payloads::{
+    BlockDescriptor, BulkTransferHeader, ExchangeEffect, ExchangeInput, PayloadExchangeConfig, PutId,
+};
 
 const FULL: Result<(), StoreFailure> = Err(StoreFailure::Full);
 
@@ -12,7 +14,7 @@ fn put_at_peers(fixture: &mut Fixture, number: u64) -> Vec<ExchangeEffect<BlockD
     fixture.step(ExchangeInput::Put { op: PutId(number), payload: block(number) });
     let mut effects = fixture.effects();
     for peer in [B, C] {
-        fixture.receipt(peer, pushes(&effects, peer)[0].0, block(number), PushVerdict::Durable);
+        fixture.receipt(peer, pushes(&effects, peer)[0].0, block(number), PayloadPushResult::Durable);
     }
     effects.extend(fixture.effects());
     effects
@@ -24,7 +26,7 @@ fn is_any_ready(effects: &[ExchangeEffect<BlockDescriptor>]) -> bool {
 
 #[test]
 fn own_puts_that_wait_for_the_disk_leave_capacity_for_pushes() {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { arriving_bytes_max: 200, ..config() });
+    let mut fixture = Fixture::with(ME, PayloadExchangeConfig { arriving_bytes_max: 200, ..config() });
     for number in 1..=4 {
         fixture.step(ExchangeInput::Put { op: PutId(number), payload: block(number) });
     }
@@ -38,13 +40,14 @@ fn own_puts_that_wait_for_the_disk_leave_capacity_for_pushes() {
     let effects = fixture.effects();
     assert_eq!(
         (stores(&effects), receipts(&effects)),
-        (vec![block(5), block(6)], vec![(C, PushVerdict::Refused(RefusalReason::Full))])
+        (vec![block(5), block(6)], vec![(C, PayloadPushResult::Refused(PayloadRefusalReason::Full))])
     );
 }
 
 #[test]
 fn a_follower_with_a_stalled_store_takes_puts_without_keeping_their_bytes() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { put_bytes_max: 200, arriving_bytes_max: 100, ..config() });
+    let mut fixture =
+        Fixture::with(B, PayloadExchangeConfig { put_bytes_max: 200, arriving_bytes_max: 100, ..config() });
     for number in 0..20 {
         assert!(is_any_ready(&put_at_peers(&mut fixture, number)));
         fixture.step(ExchangeInput::PutClosed { op: PutId(number) });
@@ -57,20 +60,21 @@ fn a_follower_with_a_stalled_store_takes_puts_without_keeping_their_bytes() {
 #[test]
 fn a_put_doesnt_rely_on_a_stalled_local_store() {
     for is_stalled in [false, true] {
-        let mut fixture = Fixture::with(B, ExchangeConfig { lane_bytes_max: 150, ..config() });
+        let mut fixture = Fixture::with(B, PayloadExchangeConfig { lane_bytes_max: 150, ..config() });
         fixture.step(ExchangeInput::Put { op: PutId(0), payload: block(0) });
         let first = fixture.effects();
-        fixture.receipt(B, pushes(&first, B)[0].0, block(0), PushVerdict::Durable);
+        fixture.receipt(B, pushes(&first, B)[0].0, block(0), PayloadPushResult::Durable);
         fixture.ticks(if is_stalled { config().stall_ticks } else { 0 });
         fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-        fixture.receipt(C, pushes(&first, C)[0].0, block(0), PushVerdict::Durable);
+        fixture.receipt(C, pushes(&first, C)[0].0, block(0), PayloadPushResult::Durable);
         assert_eq!(pushes(&fixture.effects(), C).len(), usize::from(is_stalled));
     }
 }
 
 #[test]
 fn a_put_is_written_once_the_store_has_space() {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { put_bytes_max: 100, arriving_bytes_max: 100, ..config() });
+    let mut fixture =
+        Fixture::with(ME, PayloadExchangeConfig { put_bytes_max: 100, arriving_bytes_max: 100, ..config() });
     for number in 0..2 {
         put_at_peers(&mut fixture, number);
         fixture.step(ExchangeInput::PutClosed { op: PutId(number) });
@@ -84,8 +88,9 @@ fn a_put_is_written_once_the_store_has_space() {
 }
 
 /// A leader whose store has the greatest backlog, of the closed puts of blocks 0 to 10.
-fn backlogged(config: ExchangeConfig) -> Fixture {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { put_bytes_max: 1_000, arriving_bytes_max: 100, ..config });
+fn backlogged(config: PayloadExchangeConfig) -> Fixture {
+    let mut fixture =
+        Fixture::with(ME, PayloadExchangeConfig { put_bytes_max: 1_000, arriving_bytes_max: 100, ..config });
     for number in 0..11 {
         put_at_peers(&mut fixture, number);
         fixture.step(ExchangeInput::PutClosed { op: PutId(number) });
@@ -103,7 +108,7 @@ fn waiting_writes_begin_in_the_order_of_their_puts() {
 
 #[test]
 fn waiting_writes_count_as_staged() {
-    let mut fixture = backlogged(ExchangeConfig { staged_bytes_max: 300, ..config() });
+    let mut fixture = backlogged(PayloadExchangeConfig { staged_bytes_max: 300, ..config() });
     put_at_peers(&mut fixture, 20);
     assert!(fixture.exchange.has_capacity_for_put(100));
     put_at_peers(&mut fixture, 21);
@@ -141,7 +146,7 @@ fn fetch(fixture: &mut Fixture, result: Result<(), StoreFailure>) -> usize {
     let asked = fetches(&fixture.store_knows_nothing());
     for &(from, ticket, name) in &asked {
         let payload = BlockDescriptor { name, length: 100 };
-        fixture.step(ExchangeInput::Arrived { from, header: BulkHeader::Fetched { ticket, name }, payload });
+        fixture.step(ExchangeInput::Arrived { from, header: BulkTransferHeader::Fetched { ticket, name }, payload });
     }
     for &(_, _, name) in &asked {
         fixture.step(ExchangeInput::Stored { name, result });
@@ -170,13 +175,13 @@ fn a_full_store_gets_single_fetches_with_pauses_until_a_write_succeeds() {
 
 #[test]
 fn repairs_alternate_on_a_full_store() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { other_fetches_max: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { other_fetches_max: 1, ..config() });
     (0..3).for_each(|number| fixture.step(ExchangeInput::Repair { name: block(number).name, length: 100 }));
     let mut tried = Vec::new();
     for _ in 0..3 {
         let [(from, ticket, name)] = fetches(&fixture.store_knows_nothing())[..] else { panic!("after {tried:?}") };
         let payload = BlockDescriptor { name, length: 100 };
-        fixture.step(ExchangeInput::Arrived { from, header: BulkHeader::Fetched { ticket, name }, payload });
+        fixture.step(ExchangeInput::Arrived { from, header: BulkTransferHeader::Fetched { ticket, name }, payload });
         fixture.step(ExchangeInput::Stored { name, result: FULL });
         fixture.ticks(config().retry_ticks);
         tried.push(name);

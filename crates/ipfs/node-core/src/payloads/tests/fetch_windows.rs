@@ -1,8 +1,8 @@
 //! The number of fetches in each round trip of a catch-up.
 
 use super::fixture::{B, C, Fixture, block, config, fetches, ticket_of};
-use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadMissing, PayloadRequest};
-use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeEffect, ExchangeInput};
+use crate::payloads::message::{ExchangeMessage, PayloadMissingReason, PayloadMissingResponse, PayloadRequest};
+use crate::payloads::{BlockDescriptor, BulkTransferHeader, ExchangeEffect, ExchangeInput};
 
 impl Fixture {
     /// Takes all fetches, serves `served_max` of them after `ticks`, and refuses the others. Returns the number of
@@ -11,11 +11,12 @@ impl Fixture {
         let asked = fetches(&self.store_knows_nothing());
         self.ticks(ticks);
         for &(from, ticket, name) in asked.iter().skip(served_max) {
-            let message = ExchangeMessage::Missing(PayloadMissing { ticket, name, reason: MissingReason::Busy });
+            let message =
+                ExchangeMessage::Missing(PayloadMissingResponse { ticket, name, reason: PayloadMissingReason::Busy });
             self.step(ExchangeInput::Message { from, message });
         }
         for &(from, ticket, name) in asked.iter().take(served_max) {
-            let header = BulkHeader::Fetched { ticket, name };
+            let header = BulkTransferHeader::Fetched { ticket, name };
             let payload = BlockDescriptor { name, length: 100 };
             self.step(ExchangeInput::Arrived { from, header, payload });
         }

@@ -1,13 +1,15 @@
 //! Fetches are guaranteed, while pushes are advisory.
 
-use blockraft_types::{BootNonce, LogIndex, RemoteTicket};
+use blockraft_types::{BootNonce, LogIndex, RemoteRequestId};
 
 use super::fixture::{B, C, Fixture, ME, at, block, config, fetches, receipts, stores, ticket_of};
-use crate::payloads::effect::{StoreIntent, WriteSpace};
-use crate::payloads::input::{ServeOutcome, StoreFailure};
-use crate::payloads::message::{ExchangeMessage, MissingReason, PayloadMissing, PayloadRequest, PushVerdict};
+use crate::payloads::effect::{ExistingCopyPolicy, WriteSpaceAllowance};
+use crate::payloads::input::{PeerReadOutcome, StoreFailure};
+use crate::payloads::message::{
+    ExchangeMessage, PayloadMissingReason, PayloadMissingResponse, PayloadPushResult, PayloadRequest,
+};
 use crate::payloads::payload::EntryBlocks;
-use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeConfig, ExchangeEffect, ExchangeInput};
+use crate::payloads::{BlockDescriptor, BulkTransferHeader, ExchangeEffect, ExchangeInput, PayloadExchangeConfig};
 
 /// An append often overtakes the push of its payload: an immediate fetch would transfer the bytes twice.
 #[test]
@@ -21,7 +23,7 @@ fn a_fetch_doesnt_start_while_a_push_of_it_arrives() {
     fixture.pushed(B, block(1), 1);
     fixture.stored(block(1));
     let effects = fixture.effects();
-    assert_eq!(receipts(&effects), [(B, PushVerdict::Durable)]);
+    assert_eq!(receipts(&effects), [(B, PayloadPushResult::Durable)]);
     assert!(effects.contains(&ExchangeEffect::GateMoved));
 }
 
@@ -51,7 +53,8 @@ fn peers_are_asked_one_after_another_the_leader_first_and_then_again() {
     fixture.offer(1, &[block(1)]);
     let first = fetches(&fixture.store_knows_nothing());
     assert_eq!(first[0].0, C);
-    let missing = PayloadMissing { ticket: first[0].1, name: block(1).name, reason: MissingReason::Absent };
+    let missing =
+        PayloadMissingResponse { ticket: first[0].1, name: block(1).name, reason: PayloadMissingReason::Absent };
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Missing(missing) });
     assert_eq!(fetches(&fixture.effects())[0].0, B);
     // B doesn't respond at all.
@@ -73,7 +76,7 @@ fn a_fetch_succeeds_once_a_holder_is_connected() {
 
 #[test]
 fn gate_fetches_go_lowest_index_first_within_their_credit() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { gate_fetches_max: 2, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { gate_fetches_max: 2, ..config() });
     let blocks: Vec<BlockDescriptor> = (0..5).map(block).collect();
     fixture.offer(1, &blocks);
     let names =
@@ -87,7 +90,7 @@ fn gate_fetches_go_lowest_index_first_within_their_credit() {
 
 #[test]
 fn gate_fetches_dont_wait_behind_repairs() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { other_fetches_max: 1, gate_fetches_max: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { other_fetches_max: 1, gate_fetches_max: 1, ..config() });
     for number in 10..14 {
         fixture.step(ExchangeInput::Repair { name: block(number).name, length: 100 });
     }
@@ -100,7 +103,7 @@ fn gate_fetches_dont_wait_behind_repairs() {
 /// Payloads of later entries must not use up the space needed by the first waiting entry.
 #[test]
 fn a_staging_budget_of_two_blocks_with_every_eleventh_payload_withheld_makes_progress() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 250, evict_ticks_min: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { staged_bytes_max: 250, evict_ticks_min: 1, ..config() });
     let blocks: Vec<BlockDescriptor> = (1..=44).map(block).collect();
     let mut entered = 0;
     let mut pushed = 0;
@@ -129,7 +132,7 @@ fn a_staging_budget_of_two_blocks_with_every_eleventh_payload_withheld_makes_pro
                     fixture.step(ExchangeInput::RowsChecked { ticket, absent: names });
                 }
                 ExchangeEffect::Send { to, message: ExchangeMessage::Fetch(fetch) } => {
-                    let header = BulkHeader::Fetched { ticket: fetch.ticket, name: fetch.name };
+                    let header = BulkTransferHeader::Fetched { ticket: fetch.ticket, name: fetch.name };
                     let payload = BlockDescriptor { name: fetch.name, length: fetch.length };
                     fixture.step(ExchangeInput::Arrived { from: to, header, payload });
                 }
@@ -150,11 +153,15 @@ fn a_repair_writes_over_the_damaged_copy() {
     // A damaged copy doesn't count as held.
     assert_eq!(fixture.offer(2, &[block(1)]), 0);
     let asked = fetches(&fixture.effects());
-    let header = BulkHeader::Fetched { ticket: asked[0].1, name: block(1).name };
+    let header = BulkTransferHeader::Fetched { ticket: asked[0].1, name: block(1).name };
     fixture.step(ExchangeInput::Arrived { from: B, header, payload: block(1) });
     assert_eq!(
         fixture.effects(),
-        [ExchangeEffect::Store { payload: block(1), intent: StoreIntent::Replace, space: WriteSpace::Common }]
+        [ExchangeEffect::Store {
+            payload: block(1),
+            intent: ExistingCopyPolicy::Replace,
+            space: WriteSpaceAllowance::Common
+        }]
     );
     fixture.stored(block(1));
     assert!(fixture.effects().contains(&ExchangeEffect::Repaired { name: block(1).name }));
@@ -174,7 +181,7 @@ fn a_repair_ends_in_bounded_time() {
 #[test]
 fn a_response_that_nobody_waits_for_is_not_stored() {
     let mut fixture = Fixture::led_by(B);
-    let header = BulkHeader::Fetched { ticket: ticket_of(ME, 1), name: block(1).name };
+    let header = BulkTransferHeader::Fetched { ticket: ticket_of(ME, 1), name: block(1).name };
     fixture.step(ExchangeInput::Arrived { from: B, header, payload: block(1) });
     assert_eq!(fixture.effects(), []);
 }
@@ -184,8 +191,8 @@ fn a_refusal_of_an_earlier_boot_doesnt_end_a_fetch() {
     let mut fixture = Fixture::led_by(B);
     fixture.offer(1, &[block(1)]);
     let asked = fetches(&fixture.store_knows_nothing());
-    let ticket = RemoteTicket { boot: BootNonce(6), ..asked[0].1 };
-    let missing = PayloadMissing { ticket, name: block(1).name, reason: MissingReason::Absent };
+    let ticket = RemoteRequestId { boot: BootNonce(6), ..asked[0].1 };
+    let missing = PayloadMissingResponse { ticket, name: block(1).name, reason: PayloadMissingReason::Absent };
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::Missing(missing) });
     assert_eq!(fetches(&fixture.effects()), []);
     assert_eq!(fixture.exchange.status().gate_fetches, 1);
@@ -193,7 +200,7 @@ fn a_refusal_of_an_earlier_boot_doesnt_end_a_fetch() {
 
 #[test]
 fn a_payload_is_leased_while_it_is_read_for_a_peer() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { serves_max: 1, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { serves_max: 1, ..config() });
     fixture.staged(block(1));
     let fetch = |number| PayloadRequest { ticket: ticket_of(C, number), name: block(number).name, length: 100 };
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch(1)) });
@@ -202,11 +209,13 @@ fn a_payload_is_leased_while_it_is_read_for_a_peer() {
     assert_eq!(fixture.exchange.status().leases.reader, 1);
     // No more than the limit at once.
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch(2)) });
-    let busy = PayloadMissing { ticket: ticket_of(C, 2), name: block(2).name, reason: MissingReason::Busy };
+    let busy =
+        PayloadMissingResponse { ticket: ticket_of(C, 2), name: block(2).name, reason: PayloadMissingReason::Busy };
     assert_eq!(fixture.effects(), [ExchangeEffect::Send { to: C, message: ExchangeMessage::Missing(busy) }]);
 
-    fixture.step(ExchangeInput::Served { ticket: serve, outcome: ServeOutcome::Damaged });
-    let damaged = PayloadMissing { ticket: ticket_of(C, 1), name: block(1).name, reason: MissingReason::Damaged };
+    fixture.step(ExchangeInput::Served { ticket: serve, outcome: PeerReadOutcome::Damaged });
+    let damaged =
+        PayloadMissingResponse { ticket: ticket_of(C, 1), name: block(1).name, reason: PayloadMissingReason::Damaged };
     assert_eq!(fixture.effects(), [ExchangeEffect::Send { to: C, message: ExchangeMessage::Missing(damaged) }]);
     assert_eq!(fixture.exchange.status().leases.reader, 0);
 }
@@ -222,8 +231,9 @@ fn a_peer_that_asks_again_gets_one_copy() {
     let [ExchangeEffect::Serve { serve, to: C, .. }] = effects[..] else { panic!("{effects:?}") };
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch(2)) });
     assert_eq!(fixture.effects(), [], "the first answer is on its way");
-    fixture.step(ExchangeInput::Served { ticket: serve, outcome: ServeOutcome::Damaged });
-    let damaged = PayloadMissing { ticket: ticket_of(C, 2), name: block(1).name, reason: MissingReason::Damaged };
+    fixture.step(ExchangeInput::Served { ticket: serve, outcome: PeerReadOutcome::Damaged });
+    let damaged =
+        PayloadMissingResponse { ticket: ticket_of(C, 2), name: block(1).name, reason: PayloadMissingReason::Damaged };
     assert_eq!(fixture.effects(), [ExchangeEffect::Send { to: C, message: ExchangeMessage::Missing(damaged) }]);
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch(3)) });
     assert!(matches!(fixture.effects()[..], [ExchangeEffect::Serve { to: C, .. }]));
@@ -231,7 +241,7 @@ fn a_peer_that_asks_again_gets_one_copy() {
 
 #[test]
 fn payloads_that_are_read_for_peers_are_bounded_in_bytes_too() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { serve_bytes_max: 250, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { serve_bytes_max: 250, ..config() });
     let mut serves = Vec::new();
     for number in 0..4 {
         fixture.staged(block(number));
@@ -249,13 +259,14 @@ fn only_durable_payloads_are_served() {
     fixture.effects();
     let fetch = PayloadRequest { ticket: ticket_of(C, 1), name: block(1).name, length: 100 };
     fixture.step(ExchangeInput::Message { from: C, message: ExchangeMessage::Fetch(fetch) });
-    let busy = PayloadMissing { ticket: ticket_of(C, 1), name: block(1).name, reason: MissingReason::Busy };
+    let busy =
+        PayloadMissingResponse { ticket: ticket_of(C, 1), name: block(1).name, reason: PayloadMissingReason::Busy };
     assert_eq!(fixture.effects(), [ExchangeEffect::Send { to: C, message: ExchangeMessage::Missing(busy) }]);
 }
 
 #[test]
 fn a_gap_at_the_gate_is_filled_by_a_push_although_staging_is_full() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 100, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { staged_bytes_max: 100, ..config() });
     fixture.staged(block(1));
     fixture.announced(C, block(2));
     fixture.offer(1, &[block(2)]);
@@ -271,9 +282,9 @@ fn peer_messages_are_read_back_as_they_were_written() {
     let fetch = ExchangeMessage::Fetch(PayloadRequest { ticket, name: block(1).name, length: 7 });
     let bytes = postcard::to_vec(&fetch).expect("a message can be encoded");
     assert_eq!(postcard::from_bytes::<ExchangeMessage>(&bytes), Ok(fetch));
-    let header = BulkHeader::Push { ticket, name: block(1).name };
+    let header = BulkTransferHeader::Push { ticket, name: block(1).name };
     let bytes = postcard::to_vec(&header).expect("a header can be encoded");
-    assert_eq!(postcard::from_bytes::<BulkHeader>(&bytes), Ok(header));
+    assert_eq!(postcard::from_bytes::<BulkTransferHeader>(&bytes), Ok(header));
 }
 
 /// The store still reports the damaged copy as present, so a stat after the failed write would call the block durable.
@@ -283,7 +294,11 @@ fn a_failed_rewrite_of_a_damaged_copy_is_no_repair() {
     fixture.step(ExchangeInput::Repair { name: block(1).name, length: 100 });
     assert_eq!(fixture.offer(1, &[block(1)]), 0);
     let (_, ticket, name) = fetches(&fixture.effects())[0];
-    fixture.step(ExchangeInput::Arrived { from: B, header: BulkHeader::Fetched { ticket, name }, payload: block(1) });
+    fixture.step(ExchangeInput::Arrived {
+        from: B,
+        header: BulkTransferHeader::Fetched { ticket, name },
+        payload: block(1),
+    });
     assert_eq!(stores(&fixture.effects()), [block(1)]);
     fixture.step(ExchangeInput::Stored { name, result: Err(StoreFailure::Full) });
     let after = fixture.effects();
@@ -301,7 +316,7 @@ fn what_the_gate_waits_for_may_use_the_reserve_once_it_found_no_space() {
     fixture.store_knows_nothing();
     let mut spaces = Vec::new();
     for _ in 0..2 {
-        let header = BulkHeader::Fetched { ticket: ticket_of(ME, 1), name: block(1).name };
+        let header = BulkTransferHeader::Fetched { ticket: ticket_of(ME, 1), name: block(1).name };
         fixture.step(ExchangeInput::Arrived { from: B, header, payload: block(1) });
         fixture.pushed(C, block(2), 7);
         spaces.extend(fixture.effects().iter().filter_map(|effect| match effect {
@@ -314,7 +329,11 @@ fn what_the_gate_waits_for_may_use_the_reserve_once_it_found_no_space() {
         fixture.ticks(config().retry_ticks);
         fixture.store_knows_nothing();
     }
-    let expected = [(block(1), WriteSpace::Common), (block(2), WriteSpace::Common), (block(1), WriteSpace::Reserve)];
+    let expected = [
+        (block(1), WriteSpaceAllowance::Common),
+        (block(2), WriteSpaceAllowance::Common),
+        (block(1), WriteSpaceAllowance::Reserve),
+    ];
     assert_eq!(spaces, [expected[0], expected[1], expected[2], expected[1]]);
 }
 

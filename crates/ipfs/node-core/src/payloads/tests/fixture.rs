@@ -1,11 +1,12 @@
 //! An exchange driven by the test: the test reports events and checks the effects.
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
+use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Position, RemoteRequestId, Term};
 
-use crate::payloads::message::{ExchangeMessage, PushBegun, PushReceipt, PushVerdict};
+use crate::payloads::message::{ExchangeMessage, PayloadPushAnnouncement, PayloadPushReceipt, PayloadPushResult};
 use crate::payloads::{
-    BlockDescriptor, BulkHeader, EntryBlocks, Exchange, ExchangeConfig, ExchangeEffect, ExchangeInput, ProcessIdentity,
+    BlockDescriptor, BulkTransferHeader, EntryBlocks, ExchangeEffect, ExchangeInput, PayloadExchange,
+    PayloadExchangeConfig, ProcessIdentity,
 };
 
 pub(super) const ME: NodeId = NodeId(1);
@@ -14,7 +15,7 @@ pub(super) const C: NodeId = NodeId(3);
 
 #[derive(Debug)]
 pub(super) struct Fixture {
-    pub(super) exchange: Exchange<BlockDescriptor>,
+    pub(super) exchange: PayloadExchange<BlockDescriptor>,
 }
 
 impl Fixture {
@@ -23,7 +24,7 @@ impl Fixture {
         Self::with(leader, config())
     }
 
-    pub(super) fn with(leader: NodeId, config: ExchangeConfig) -> Self {
+    pub(super) fn with(leader: NodeId, config: PayloadExchangeConfig) -> Self {
         let mut fixture = Self::starting(config);
         fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
         fixture.step(ExchangeInput::Leader { term: Term(1), leader: Some(leader) });
@@ -35,9 +36,9 @@ impl Fixture {
     }
 
     /// The same node before replay.
-    pub(super) fn starting(config: ExchangeConfig) -> Self {
+    pub(super) fn starting(config: PayloadExchangeConfig) -> Self {
         let identity = ProcessIdentity { node: ME, incarnation: incarnation(ME), boot: BootNonce(7) };
-        let exchange = Exchange::new(identity, config).expect("the bounds of the tests fit together");
+        let exchange = PayloadExchange::new(identity, config).expect("the bounds of the tests fit together");
         let mut fixture = Self { exchange };
         fixture.step(ExchangeInput::Membership { membership: voters(&[ME, B, C]) });
         fixture.step(ExchangeInput::PeerConnected { peer: B });
@@ -65,12 +66,12 @@ impl Fixture {
 
     /// Reports a push of `block` by `from` with the ticket `counter`.
     pub(super) fn pushed(&mut self, from: NodeId, block: BlockDescriptor, counter: u64) {
-        let header = BulkHeader::Push { ticket: ticket_of(from, counter), name: block.name };
+        let header = BulkTransferHeader::Push { ticket: ticket_of(from, counter), name: block.name };
         self.step(ExchangeInput::Arrived { from, header, payload: block });
     }
 
     pub(super) fn announced(&mut self, from: NodeId, block: BlockDescriptor) {
-        let push = PushBegun { ticket: ticket_of(from, 1), name: block.name, length: block.length };
+        let push = PayloadPushAnnouncement { ticket: ticket_of(from, 1), name: block.name, length: block.length };
         self.step(ExchangeInput::Message { from, message: ExchangeMessage::PushBegun(push) });
     }
 
@@ -81,8 +82,14 @@ impl Fixture {
         self.effects();
     }
 
-    pub(super) fn receipt(&mut self, from: NodeId, ticket: RemoteTicket, block: BlockDescriptor, verdict: PushVerdict) {
-        let receipt = PushReceipt { ticket, name: block.name, length: block.length, verdict };
+    pub(super) fn receipt(
+        &mut self,
+        from: NodeId,
+        ticket: RemoteRequestId,
+        block: BlockDescriptor,
+        verdict: PayloadPushResult,
+    ) {
+        let receipt = PayloadPushReceipt { ticket, name: block.name, length: block.length, verdict };
         self.step(ExchangeInput::Message { from, message: ExchangeMessage::Receipt(receipt) });
     }
 
@@ -144,13 +151,13 @@ impl Fixture {
     }
 }
 
-pub(super) fn config() -> ExchangeConfig {
-    ExchangeConfig {
+pub(super) fn config() -> PayloadExchangeConfig {
+    PayloadExchangeConfig {
         grace_ticks: 100,
         put_ticks_max: 40,
         push_ticks_max: 10,
         retry_ticks: 2,
-        ..ExchangeConfig::for_ticks_of(100)
+        ..PayloadExchangeConfig::for_ticks_of(100)
     }
 }
 
@@ -171,15 +178,15 @@ pub(super) fn incarnation(node: NodeId) -> Incarnation {
     Incarnation::from_bytes([node.0 as u8; 16])
 }
 
-pub(super) fn ticket_of(node: NodeId, counter: u64) -> RemoteTicket {
-    RemoteTicket { incarnation: incarnation(node), boot: BootNonce(7), counter }
+pub(super) fn ticket_of(node: NodeId, counter: u64) -> RemoteRequestId {
+    RemoteRequestId { incarnation: incarnation(node), boot: BootNonce(7), counter }
 }
 
 /// The tickets of the pushes to `peer` among `effects`, in order.
 pub(super) fn pushes(
     effects: &[ExchangeEffect<BlockDescriptor>],
     peer: NodeId,
-) -> Vec<(RemoteTicket, BlockDescriptor)> {
+) -> Vec<(RemoteRequestId, BlockDescriptor)> {
     let push = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
         ExchangeEffect::Push { to, ticket, payload } if *to == peer => Some((*ticket, *payload)),
         _ => None,
@@ -188,7 +195,7 @@ pub(super) fn pushes(
 }
 
 /// The fetches among `effects`: peer, ticket and name.
-pub(super) fn fetches(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteTicket, Multihash)> {
+pub(super) fn fetches(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteRequestId, Multihash)> {
     let fetch = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
         ExchangeEffect::Send { to, message: ExchangeMessage::Fetch(fetch) } => Some((*to, fetch.ticket, fetch.name)),
         _ => None,
@@ -196,7 +203,7 @@ pub(super) fn fetches(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeI
     effects.iter().filter_map(fetch).collect()
 }
 
-pub(super) fn receipts(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, PushVerdict)> {
+pub(super) fn receipts(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, PayloadPushResult)> {
     let receipt = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
         ExchangeEffect::Send { to, message: ExchangeMessage::Receipt(receipt) } => Some((*to, receipt.verdict)),
         _ => None,

@@ -3,12 +3,12 @@
 use blockraft_types::LogIndex;
 
 use super::fixture::{B, C, Fixture, ME, at, block, config, deletes, receipts, stores};
-use crate::payloads::effect::WriteSpace;
+use crate::payloads::effect::WriteSpaceAllowance;
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::PushVerdict;
-use crate::payloads::status::SweepStatus;
-use crate::payloads::ticket::CheckTicket;
-use crate::payloads::{BlockDescriptor, ExchangeConfig, ExchangeEffect, ExchangeInput, LeaseHolder, PutId};
+use crate::payloads::message::PayloadPushResult;
+use crate::payloads::status::OrphanSweepStatus;
+use crate::payloads::ticket::CatalogQueryId;
+use crate::payloads::{BlockDescriptor, ExchangeEffect, ExchangeInput, LeaseHolder, PayloadExchangeConfig, PutId};
 
 /// Puts the block at entry 1 and deletes it at entry 2, with both entries compacted. A reader's lease in between keeps
 /// the ledger's record of the durable copy.
@@ -23,7 +23,7 @@ fn deleted_and_compacted(fixture: &mut Fixture) {
     fixture.compacted(2);
 }
 
-fn question(fixture: &mut Fixture) -> Option<(CheckTicket, Vec<blockraft_blocks::Multihash>)> {
+fn question(fixture: &mut Fixture) -> Option<(CatalogQueryId, Vec<blockraft_blocks::Multihash>)> {
     fixture.effects().into_iter().find_map(|effect| match effect {
         ExchangeEffect::CheckRows { ticket, names } => Some((ticket, names)),
         _ => None,
@@ -43,7 +43,7 @@ fn a_reput_during_reclaim_is_stored_again() {
     assert_eq!(stores(&fixture.effects()), [block(1)]);
     fixture.stored(block(1));
     let effects = fixture.effects();
-    assert_eq!(receipts(&effects), [(C, PushVerdict::Durable)]);
+    assert_eq!(receipts(&effects), [(C, PayloadPushResult::Durable)]);
     assert!(effects.contains(&ExchangeEffect::GateMoved));
 }
 
@@ -169,7 +169,7 @@ fn a_put_that_came_after_the_query_gets_a_grace_of_its_own() {
     let (ticket, absent) = question(&mut fixture).expect("it is due");
     fixture.pushed(C, block(1), 1);
     fixture.stored(block(1));
-    assert_eq!(receipts(&fixture.effects()), [(C, PushVerdict::Durable)]);
+    assert_eq!(receipts(&fixture.effects()), [(C, PayloadPushResult::Durable)]);
     fixture.step(ExchangeInput::RowsChecked { ticket, absent });
     assert_eq!(deletes(&fixture.rows_are_absent(config().grace_ticks - 2)), []);
 }
@@ -203,7 +203,7 @@ fn a_name_that_stands_in_two_entries_survives_the_truncation_of_one() {
 
 #[test]
 fn the_sweep_finds_orphans_of_an_earlier_life_and_leaves_the_visible_alone() {
-    let mut fixture = Fixture::starting(ExchangeConfig { sweep_page: 2, sweep_ticks: 1, ..config() });
+    let mut fixture = Fixture::starting(PayloadExchangeConfig { sweep_page: 2, sweep_ticks: 1, ..config() });
     fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     fixture.ticks(1);
     assert_eq!(fixture.effects(), [ExchangeEffect::ListStore { after: None, limit: 2 }]);
@@ -215,13 +215,13 @@ fn the_sweep_finds_orphans_of_an_earlier_life_and_leaves_the_visible_alone() {
     fixture.ticks(1);
     assert_eq!(fixture.effects(), [ExchangeEffect::ListStore { after: Some(block(2).name), limit: 2 }]);
     fixture.step(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
-    assert_eq!(fixture.exchange.status().sweep, SweepStatus::Done);
+    assert_eq!(fixture.exchange.status().sweep, OrphanSweepStatus::Done);
     assert_eq!(deletes(&fixture.rows_are_absent(config().grace_ticks)), [block(1).name]);
 }
 
 #[test]
 fn a_sweep_that_starts_again_waits_for_the_page_under_way() {
-    let mut fixture = Fixture::starting(ExchangeConfig { sweep_page: 2, sweep_ticks: 1, ..config() });
+    let mut fixture = Fixture::starting(PayloadExchangeConfig { sweep_page: 2, sweep_ticks: 1, ..config() });
     fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     fixture.ticks(1);
     assert_eq!(fixture.effects(), [ExchangeEffect::ListStore { after: None, limit: 2 }]);
@@ -302,7 +302,7 @@ fn a_failed_delete_is_tried_again_and_counts_as_unknown_meanwhile() {
 
 #[test]
 fn reclaims_under_way_are_bounded() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { reclaims_max: 2, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { reclaims_max: 2, ..config() });
     for number in 1..=5 {
         fixture.staged(block(number));
     }
@@ -356,7 +356,7 @@ fn before_replay_has_told_all_bodies_nothing_may_be_compacted() {
 
 #[test]
 fn an_inlined_body_that_found_the_disk_full_is_written_later() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { inline_bytes_max: 100, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { inline_bytes_max: 100, ..config() });
     fixture.step(ExchangeInput::InlineApplied { index: LogIndex(4), payload: block(4) });
     assert!(!fixture.exchange.has_capacity_for_inline());
     fixture.effects();
@@ -373,7 +373,7 @@ fn a_lease_of_a_put_keeps_its_block_for_as_long_as_it_takes() {
     fixture.step(ExchangeInput::Put { op: PutId(1), payload: BlockDescriptor { ..block(1) } });
     let pushed = super::fixture::pushes(&fixture.effects(), B);
     fixture.stored(block(1));
-    fixture.receipt(B, pushed[0].0, block(1), PushVerdict::Durable);
+    fixture.receipt(B, pushed[0].0, block(1), PayloadPushResult::Durable);
     fixture.ticks(10_000);
     assert!(question(&mut fixture).is_none());
 }
@@ -399,7 +399,7 @@ fn a_full_store_asks_for_the_compaction_that_gives_deleted_blocks_back() {
 
 #[test]
 fn many_deleted_blocks_ask_for_a_compaction_although_there_is_space() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { deleted_blocks_max: 2, ..config() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { deleted_blocks_max: 2, ..config() });
     for index in 1..=3 {
         assert_eq!(fixture.exchange.compaction_wanted(), None);
         fixture.applied(index, &[], &[block(index)]);
@@ -451,7 +451,7 @@ fn a_body_that_found_no_space_gets_some_of_the_reserve_and_lets_the_log_go() {
     fixture.effects();
     fixture.ticks(config().retry_ticks);
     let reserved = |effect: &ExchangeEffect<BlockDescriptor>| {
-        matches!(effect, ExchangeEffect::Store { space: WriteSpace::Reserve, .. })
+        matches!(effect, ExchangeEffect::Store { space: WriteSpaceAllowance::Reserve, .. })
     };
     assert!(fixture.effects().iter().any(reserved));
     fixture.stored(block(1));
@@ -539,8 +539,8 @@ fn a_late_repair_does_not_end_the_protection_of_a_deleted_block() {
 
 #[test]
 fn a_gc_of_50_000_blocks_demands_a_compaction_only_when_space_is_short() {
-    let deleted_blocks_max = ExchangeConfig::for_ticks_of(10).deleted_blocks_max;
-    let mut fixture = Fixture::with(B, ExchangeConfig { deleted_blocks_max, ..config() });
+    let deleted_blocks_max = PayloadExchangeConfig::for_ticks_of(10).deleted_blocks_max;
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { deleted_blocks_max, ..config() });
     for index in 1..=50 {
         fixture.applied(index, &[], &Vec::from_iter((0..1_000).map(|n| block(1_000 * index + n))));
         assert_eq!(fixture.exchange.compaction_suggested(), (index > 4).then_some(LogIndex(index)));

@@ -5,10 +5,10 @@ use blockraft_types::{LogIndex, Term};
 use super::fixture::{B, C, Fixture, ME, at, block, config, deletes, fetches, receipts, stores};
 use crate::payloads::effect::{ProposalRefusal, PutFailure};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::PushVerdict;
+use crate::payloads::message::PayloadPushResult;
 use crate::payloads::{
-    BlockDescriptor, BulkHeader, EntryBlocks, ExchangeConfig, ExchangeEffect, ExchangeInput, LagInputs,
-    ProposalAdmission, ProposalTicket, PutId, ReplicationLag,
+    BlockDescriptor, BulkTransferHeader, EntryBlocks, ExchangeEffect, ExchangeInput, PayloadExchangeConfig,
+    PendingProposalId, ProposalAdmissionDecision, PutId, ReplicationLag, ReplicationLagInputs,
 };
 
 /// Client 1 puts X, and the write isn't synced yet. If client 2's put of X counted as durable, an entry could be synced
@@ -20,12 +20,15 @@ fn a_second_put_of_a_block_in_flight_waits_for_the_first_sync() {
     assert_eq!(stores(&fixture.effects()), [block(1)]);
     fixture.pushed(C, block(1), 6);
     assert_eq!(fixture.effects(), []);
-    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
+    assert_eq!(
+        fixture.exchange.reserve_proposal(PendingProposalId(1), &[block(1)], None),
+        ProposalAdmissionDecision::Wait
+    );
 
     fixture.stored(block(1));
     let effects = fixture.effects();
-    assert_eq!(receipts(&effects), [(B, PushVerdict::Durable), (C, PushVerdict::Durable)]);
-    assert!(effects.contains(&ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }));
+    assert_eq!(receipts(&effects), [(B, PayloadPushResult::Durable), (C, PayloadPushResult::Durable)]);
+    assert!(effects.contains(&ExchangeEffect::ProposalReady { ticket: PendingProposalId(1) }));
 }
 
 #[test]
@@ -140,27 +143,30 @@ fn a_payload_that_nobody_asked_about_yet_is_looked_up_before_it_is_fetched() {
 #[test]
 fn a_proposal_gets_its_payload_from_the_node_that_put_it() {
     let mut fixture = Fixture::led_by(ME);
-    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], Some(C)), ProposalAdmission::Wait);
+    assert_eq!(
+        fixture.exchange.reserve_proposal(PendingProposalId(1), &[block(1)], Some(C)),
+        ProposalAdmissionDecision::Wait
+    );
     let asked = fetches(&fixture.store_knows_nothing());
     let [(C, ticket, _)] = asked[..] else { panic!("asked {asked:?}") };
-    let header = BulkHeader::Fetched { ticket, name: block(1).name };
+    let header = BulkTransferHeader::Fetched { ticket, name: block(1).name };
     fixture.step(ExchangeInput::Arrived { from: C, header, payload: block(1) });
     assert_eq!(stores(&fixture.effects()), [block(1)]);
     fixture.stored(block(1));
-    assert_eq!(fixture.effects(), [ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }]);
+    assert_eq!(fixture.effects(), [ExchangeEffect::ProposalReady { ticket: PendingProposalId(1) }]);
 
     fixture.appended(1, &[block(1)]);
-    fixture.step(ExchangeInput::ProposalClosed { ticket: ProposalTicket(1) });
+    fixture.step(ExchangeInput::ProposalClosed { ticket: PendingProposalId(1) });
     assert_eq!(fixture.exchange.status().leases.total(), 0);
 }
 
 #[test]
 fn a_proposal_waits_for_a_bounded_time() {
     let mut fixture = Fixture::led_by(ME);
-    fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None);
+    fixture.exchange.reserve_proposal(PendingProposalId(1), &[block(1)], None);
     fixture.store_knows_nothing();
     fixture.ticks(config().proposal_ticks_max);
-    let refused = ExchangeEffect::ProposalRefused { ticket: ProposalTicket(1), reason: ProposalRefusal::NotHeld };
+    let refused = ExchangeEffect::ProposalRefused { ticket: PendingProposalId(1), reason: ProposalRefusal::NotHeld };
     assert!(fixture.effects().contains(&refused));
     let status = fixture.exchange.status();
     assert_eq!((status.leases.total(), status.wanted, status.proposals_waiting), (0, 0, 0));
@@ -168,10 +174,13 @@ fn a_proposal_waits_for_a_bounded_time() {
 
 #[test]
 fn only_so_many_proposals_wait() {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { proposals_max: 1, ..config() });
-    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(1)], None), ProposalAdmission::Wait);
-    let second = fixture.exchange.reserve_proposal(ProposalTicket(2), &[block(2)], None);
-    assert_eq!(second, ProposalAdmission::Refuse(ProposalRefusal::Full));
+    let mut fixture = Fixture::with(ME, PayloadExchangeConfig { proposals_max: 1, ..config() });
+    assert_eq!(
+        fixture.exchange.reserve_proposal(PendingProposalId(1), &[block(1)], None),
+        ProposalAdmissionDecision::Wait
+    );
+    let second = fixture.exchange.reserve_proposal(PendingProposalId(2), &[block(2)], None);
+    assert_eq!(second, ProposalAdmissionDecision::Refuse(ProposalRefusal::Full));
 }
 
 #[test]
@@ -179,20 +188,20 @@ fn a_name_with_another_length_than_its_block_never_enters() {
     let mut fixture = Fixture::led_by(ME);
     fixture.staged(block(1));
     let liar = BlockDescriptor { length: 99, ..block(1) };
-    let admission = fixture.exchange.reserve_proposal(ProposalTicket(1), &[liar], None);
-    assert_eq!(admission, ProposalAdmission::Refuse(ProposalRefusal::Length));
+    let admission = fixture.exchange.reserve_proposal(PendingProposalId(1), &[liar], None);
+    assert_eq!(admission, ProposalAdmissionDecision::Refuse(ProposalRefusal::Length));
     assert_eq!(fixture.offer(1, &[liar]), 0);
     assert!(fixture.exchange.status().length_conflicts > 0);
 }
 
 #[test]
 fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
-    let ticket = ProposalTicket(1);
+    let ticket = PendingProposalId(1);
     let length = block(2).length;
     for claimed in [length - 1, length, length + 1] {
         let mut fixture = Fixture::led_by(ME);
         let names = [block(3), block(2), block(1), BlockDescriptor { length: claimed, ..block(2) }];
-        assert_eq!(fixture.exchange.reserve_proposal(ticket, &names, None), ProposalAdmission::Wait);
+        assert_eq!(fixture.exchange.reserve_proposal(ticket, &names, None), ProposalAdmissionDecision::Wait);
         for BlockDescriptor { name, length } in [block(1), block(3), block(2)] {
             fixture.step(ExchangeInput::Statted { name, length: Some(length) });
         }
@@ -207,12 +216,12 @@ fn a_waiting_proposal_is_refused_once_a_block_shows_a_wrong_length() {
 fn a_failed_sync_ends_every_wait_and_takes_nothing_new() {
     let mut fixture = Fixture::led_by(ME);
     fixture.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
-    fixture.exchange.reserve_proposal(ProposalTicket(1), &[block(2)], None);
+    fixture.exchange.reserve_proposal(PendingProposalId(1), &[block(2)], None);
     fixture.effects();
     fixture.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Poisoned) });
     let effects = fixture.effects();
     assert!(effects.contains(&ExchangeEffect::PutFailed { op: PutId(1), reason: PutFailure::Poisoned }));
-    let refused = ExchangeEffect::ProposalRefused { ticket: ProposalTicket(1), reason: ProposalRefusal::Poisoned };
+    let refused = ExchangeEffect::ProposalRefused { ticket: PendingProposalId(1), reason: ProposalRefusal::Poisoned };
     assert!(effects.contains(&refused));
 
     fixture.step(ExchangeInput::Put { op: PutId(2), payload: block(3) });
@@ -225,13 +234,16 @@ fn a_failed_sync_ends_every_wait_and_takes_nothing_new() {
 fn a_proposal_that_lacked_two_payloads_leaves_no_want() {
     let mut fixture = Fixture::led_by(ME);
     let lacking = [block(1), block(2)];
-    assert_eq!(fixture.exchange.reserve_proposal(ProposalTicket(1), &lacking, None), ProposalAdmission::Wait);
+    assert_eq!(
+        fixture.exchange.reserve_proposal(PendingProposalId(1), &lacking, None),
+        ProposalAdmissionDecision::Wait
+    );
     fixture.store_knows_nothing();
     for (counter, block) in (1..).zip(lacking) {
         fixture.pushed(B, block, counter);
         fixture.stored(block);
     }
-    assert!(fixture.effects().contains(&ExchangeEffect::ProposalReady { ticket: ProposalTicket(1) }));
+    assert!(fixture.effects().contains(&ExchangeEffect::ProposalReady { ticket: PendingProposalId(1) }));
     assert_eq!(fixture.exchange.status().wanted, 0);
 }
 
@@ -255,7 +267,7 @@ fn lag_is_the_payload_behind_what_a_voter_matches() {
     fixture.compacted(1);
     assert_eq!(fixture.exchange.lags(), [], "nothing was measured");
     let matched = [(ME, LogIndex(4)), (B, LogIndex(3)), (C, LogIndex(1))].into();
-    let lag_inputs = LagInputs { matched, compacted: LogIndex(1), last: LogIndex(4), state_bytes: 77_000 };
+    let lag_inputs = ReplicationLagInputs { matched, compacted: LogIndex(1), last: LogIndex(4), state_bytes: 77_000 };
     fixture.step(ExchangeInput::Measured { lag_inputs: Some(lag_inputs) });
     let lag = |node, bytes, entries| ReplicationLag { node, bytes, entries };
     assert_eq!(fixture.exchange.lags(), [lag(ME, 0, 0), lag(B, 100, 1), lag(C, 300, 3)]);
@@ -271,7 +283,8 @@ fn a_voter_behind_the_start_of_the_log_owes_the_state_at_most() {
         fixture.appended(index, &[block(index)]);
     }
     let matched = [(ME, LogIndex(4)), (B, LogIndex(1))].into();
-    let lag_inputs = LagInputs { matched, compacted: LogIndex::ZERO, last: LogIndex(4), state_bytes: 77_000 };
+    let lag_inputs =
+        ReplicationLagInputs { matched, compacted: LogIndex::ZERO, last: LogIndex(4), state_bytes: 77_000 };
     fixture.step(ExchangeInput::Measured { lag_inputs: Some(lag_inputs) });
     let bytes = |fixture: &Fixture| fixture.exchange.lags().iter().map(|lag| lag.bytes).collect::<Vec<_>>();
     assert_eq!(bytes(&fixture), [0, 300, 400], "all of it is in the log");

@@ -1,18 +1,19 @@
 //! Imports from a leader and exports to a follower, step by step.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ChainDigest, LogIndex, LostTail, Membership, NodeId, RemoteTicket, Term};
+use blockraft_types::{ChainDigest, LogIndex, LostLogTail, Membership, NodeId, RemoteRequestId, Term};
 use bytes::Bytes;
 
 use super::fixture::{B, C, Fixture, ME, at, block, config, fetches, stores, ticket_of, voters};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::{
-    ChunkWanted, ExchangeMessage, ExportNeeded, ExportOpened, MissingReason, PayloadMissing, SnapshotWanted,
+    ExchangeMessage, PayloadMissingReason, PayloadMissingResponse, SnapshotChunkRequest, SnapshotExportKeepAlive,
+    SnapshotExportRequest, SnapshotExportResponse,
 };
-use crate::payloads::ticket::ExportTicket;
+use crate::payloads::ticket::SnapshotExportId;
 use crate::payloads::{
-    BlockDescriptor, BulkHeader, ExchangeConfig, ExchangeEffect, ExchangeInput, ManifestRow, MoreRows, SealOutcome,
-    SnapshotChunk, SnapshotManifest,
+    BlockDescriptor, BulkTransferHeader, ChunkContinuation, ExchangeEffect, ExchangeInput, ManifestRow,
+    PayloadExchangeConfig, SnapshotChunk, SnapshotManifest, SnapshotSealOutcome,
 };
 
 fn manifest(index: u64, blocks: &[BlockDescriptor]) -> SnapshotManifest {
@@ -33,7 +34,7 @@ fn blocks(numbers: core::ops::Range<u64>) -> Vec<BlockDescriptor> {
     blocks
 }
 
-fn chunk(after: Option<Multihash>, blocks: &[BlockDescriptor], rest: MoreRows) -> SnapshotChunk {
+fn chunk(after: Option<Multihash>, blocks: &[BlockDescriptor], rest: ChunkContinuation) -> SnapshotChunk {
     let rows =
         blocks.iter().map(|named| ManifestRow { named: *named, created: at(1, 1), block_refs: Bytes::new() }).collect();
     SnapshotChunk { after, rows, rest, clients: Bytes::new() }
@@ -55,7 +56,7 @@ impl Fixture {
     }
 
     /// Takes the latest request for a snapshot.
-    fn asked(&mut self) -> (NodeId, SnapshotWanted) {
+    fn asked(&mut self) -> (NodeId, SnapshotExportRequest) {
         let asked = self.effects().into_iter().find_map(|effect| match effect {
             ExchangeEffect::Send { to, message: ExchangeMessage::SnapshotWanted(wanted) } => Some((to, wanted)),
             _ => None,
@@ -63,8 +64,8 @@ impl Fixture {
         asked.expect("a snapshot is asked for")
     }
 
-    fn opened(&mut self, from: NodeId, ticket: RemoteTicket, export: u64, manifest: SnapshotManifest) {
-        let opened = ExportOpened { ticket, export: ticket_of(from, export), manifest };
+    fn opened(&mut self, from: NodeId, ticket: RemoteRequestId, export: u64, manifest: SnapshotManifest) {
+        let opened = SnapshotExportResponse { ticket, export: ticket_of(from, export), manifest };
         self.step(ExchangeInput::Message { from, message: ExchangeMessage::ExportOpened(opened) });
     }
 
@@ -73,21 +74,21 @@ impl Fixture {
     }
 
     /// Responds to a fetch and stores the payload.
-    fn fetched(&mut self, from: NodeId, ticket: RemoteTicket, block: BlockDescriptor) {
-        let header = BulkHeader::Fetched { ticket, name: block.name };
+    fn fetched(&mut self, from: NodeId, ticket: RemoteRequestId, block: BlockDescriptor) {
+        let header = BulkTransferHeader::Fetched { ticket, name: block.name };
         self.step(ExchangeInput::Arrived { from, header, payload: block });
         self.stored(block);
     }
 }
 
 /// A node with an offer from B for a snapshot of `blocks`, and with the manifest.
-fn pulling(blocks: &[BlockDescriptor], config: ExchangeConfig) -> Fixture {
+fn pulling(blocks: &[BlockDescriptor], config: PayloadExchangeConfig) -> Fixture {
     let mut fixture = Fixture::with(B, config);
     fixture.offered(B, 5);
     let (to, wanted) = fixture.asked();
     assert_eq!((to, wanted.least), (B, LogIndex(5)));
     fixture.opened(B, wanted.ticket, 1, manifest(9, blocks));
-    let expected = ChunkWanted { export: ticket_of(B, 1), after: None };
+    let expected = SnapshotChunkRequest { export: ticket_of(B, 1), after: None };
     assert_eq!(said(&fixture.effects()), [(B, ExchangeMessage::ChunkWanted(expected))]);
     fixture
 }
@@ -97,14 +98,16 @@ fn a_snapshot_is_complete_only_with_its_payloads_and_those_that_are_here_are_not
     let blocks = blocks(0..3);
     let mut fixture = pulling(&blocks, config());
     fixture.staged(blocks[1]);
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     let asked = fetches(&fixture.store_knows_nothing());
     assert_eq!(asked.len(), 2, "one is here already");
     fixture.fetched(asked[0].0, asked[0].1, blocks[0]);
     assert!(!fixture.effects().iter().any(|effect| matches!(effect, ExchangeEffect::ImportChunk { .. })));
     fixture.fetched(asked[1].0, asked[1].1, blocks[2]);
     assert!(
-        fixture.effects().contains(&ExchangeEffect::ImportChunk { chunk: chunk(None, &blocks, MoreRows::Nothing) })
+        fixture
+            .effects()
+            .contains(&ExchangeEffect::ImportChunk { chunk: chunk(None, &blocks, ChunkContinuation::Nothing) })
     );
     assert_eq!(fixture.exchange.status().leases.transfer, 3);
     fixture.step(ExchangeInput::ChunkImported);
@@ -112,7 +115,7 @@ fn a_snapshot_is_complete_only_with_its_payloads_and_those_that_are_here_are_not
     assert_eq!(status.leases.transfer, 0, "the rows name them now");
     assert_eq!((status.names, status.staged_bytes), (0, 0), "and nothing of them is remembered");
     assert!(fixture.effects().contains(&ExchangeEffect::SealImport { manifest: manifest(9, &blocks) }));
-    fixture.step(ExchangeInput::ImportSealed { outcome: SealOutcome::Whole });
+    fixture.step(ExchangeInput::ImportSealed { outcome: SnapshotSealOutcome::Whole });
     assert_eq!(fixture.effects(), [ExchangeEffect::SnapshotComplete { manifest: manifest(9, &blocks) }]);
     fixture.step(ExchangeInput::SnapshotInstalled { position: at(1, 9) });
     assert_eq!(fixture.effects(), [ExchangeEffect::ClearImport]);
@@ -123,8 +126,9 @@ fn a_snapshot_is_complete_only_with_its_payloads_and_those_that_are_here_are_not
         fixture.ticks(config().retry_ticks);
         said(&fixture.effects())
     };
-    let needed =
-        |after| ExchangeMessage::ExportNeeded(ExportNeeded { export: ticket_of(B, 1), after: LogIndex(after) });
+    let needed = |after| {
+        ExchangeMessage::ExportNeeded(SnapshotExportKeepAlive { export: ticket_of(B, 1), after: LogIndex(after) })
+    };
     assert_eq!(needed_after(10), [(B, needed(10))]);
     assert_eq!(needed_after(15), [(B, needed(15))]);
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::ExportGone(ticket_of(B, 1)) });
@@ -137,10 +141,10 @@ fn a_snapshot_is_complete_only_with_its_payloads_and_those_that_are_here_are_not
 #[test]
 fn as_long_as_payloads_come_the_giver_is_told_to_keep_its_log_and_no_longer() {
     let blocks = blocks(0..3);
-    let mut fixture = pulling(&blocks, ExchangeConfig { export_ticks_max: 40, ..config() });
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    let mut fixture = pulling(&blocks, PayloadExchangeConfig { export_ticks_max: 40, ..config() });
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     let asked = fetches(&fixture.store_knows_nothing());
-    let needed = ExchangeMessage::ExportNeeded(ExportNeeded { export: ticket_of(B, 1), after: LogIndex(9) });
+    let needed = ExchangeMessage::ExportNeeded(SnapshotExportKeepAlive { export: ticket_of(B, 1), after: LogIndex(9) });
     for (number, (from, ticket, name)) in (1..).zip(asked.into_iter().take(2)) {
         fixture.ticks(15);
         let said_before = said(&fixture.effects());
@@ -155,10 +159,10 @@ fn as_long_as_payloads_come_the_giver_is_told_to_keep_its_log_and_no_longer() {
 #[test]
 fn the_memory_of_an_import_and_the_space_that_is_left_do_not_hang_on_how_much_came() {
     let blocks = blocks(0..100);
-    let mut fixture = pulling(&blocks, ExchangeConfig { staged_blocks_max: 20, ..config() });
+    let mut fixture = pulling(&blocks, PayloadExchangeConfig { staged_blocks_max: 20, ..config() });
     let mut after = None;
     for (number, piece) in (1..).zip(blocks.chunks(10)) {
-        let rest = if number == 10 { MoreRows::Nothing } else { MoreRows::More };
+        let rest = if number == 10 { ChunkContinuation::Nothing } else { ChunkContinuation::More };
         fixture.chunk(B, 1, chunk(after, piece, rest));
         after = piece.last().map(|block| block.name);
         loop {
@@ -197,7 +201,7 @@ fn a_peer_that_sends_slowly_is_not_overdue_with_what_waits_behind() {
     let blocks = blocks(0..10);
     let mut fixture = pulling(&blocks, config());
     fixture.step(ExchangeInput::PeerDisconnected { peer: C });
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     let mut asked = fetches(&fixture.store_knows_nothing());
     assert_eq!(asked.len(), 10);
     fixture.step(ExchangeInput::PeerConnected { peer: C });
@@ -214,10 +218,14 @@ fn a_peer_that_sends_slowly_is_not_overdue_with_what_waits_behind() {
 #[test]
 fn all_peers_are_asked_for_payloads_within_bounds_of_number_bytes_and_rate() {
     let blocks = blocks(0..40);
-    let bounds =
-        ExchangeConfig { snapshot_fetches_max: 8, snapshot_tick_bytes_max: 200, snapshot_names_max: 40, ..config() };
+    let bounds = PayloadExchangeConfig {
+        snapshot_fetches_max: 8,
+        snapshot_tick_bytes_max: 200,
+        snapshot_names_max: 40,
+        ..config()
+    };
     let mut fixture = pulling(&blocks, bounds);
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     let mut peers = std::collections::BTreeMap::new();
     let mut bytes = 0_u64;
     let mut ticks = 0_u64;
@@ -243,20 +251,20 @@ fn all_peers_are_asked_for_payloads_within_bounds_of_number_bytes_and_rate() {
 fn chunks_of_another_snapshot_or_out_of_order_are_dropped() {
     let blocks = blocks(0..4);
     let mut fixture = pulling(&blocks, config());
-    fixture.chunk(B, 2, chunk(None, &blocks[..2], MoreRows::More));
-    fixture.chunk(B, 1, chunk(Some(blocks[0].name), &blocks[1..2], MoreRows::More));
-    fixture.chunk(B, 1, chunk(None, &[blocks[1], blocks[0]], MoreRows::More));
-    fixture.chunk(B, 1, chunk(None, &[], MoreRows::More));
+    fixture.chunk(B, 2, chunk(None, &blocks[..2], ChunkContinuation::More));
+    fixture.chunk(B, 1, chunk(Some(blocks[0].name), &blocks[1..2], ChunkContinuation::More));
+    fixture.chunk(B, 1, chunk(None, &[blocks[1], blocks[0]], ChunkContinuation::More));
+    fixture.chunk(B, 1, chunk(None, &[], ChunkContinuation::More));
     assert_eq!(fixture.exchange.status().wanted, 0);
     assert_eq!(fixture.effects(), []);
-    fixture.chunk(B, 1, chunk(None, &blocks[..2], MoreRows::More));
-    let expected = ChunkWanted { export: ticket_of(B, 1), after: Some(blocks[1].name) };
+    fixture.chunk(B, 1, chunk(None, &blocks[..2], ChunkContinuation::More));
+    let expected = SnapshotChunkRequest { export: ticket_of(B, 1), after: Some(blocks[1].name) };
     assert_eq!(
         said(&fixture.store_knows_nothing()),
         [(B, ExchangeMessage::ChunkWanted(expected))],
         "the next one, ahead"
     );
-    fixture.chunk(B, 1, chunk(None, &blocks[..2], MoreRows::More));
+    fixture.chunk(B, 1, chunk(None, &blocks[..2], ChunkContinuation::More));
     assert_eq!(fixture.exchange.status().wanted, 2, "a repetition changes nothing");
 }
 
@@ -279,7 +287,8 @@ fn a_chunk_that_is_lost_is_asked_for_again_and_in_the_end_another_snapshot() {
 
 #[test]
 fn attempts_get_longer_while_no_chunk_comes_but_keep_the_export_open() {
-    let mut fixture = pulling(&blocks(0..1), ExchangeConfig { fetch_ticks_max: 3, export_ticks_max: 24, ..config() });
+    let mut fixture =
+        pulling(&blocks(0..1), PayloadExchangeConfig { fetch_ticks_max: 3, export_ticks_max: 24, ..config() });
     let mut ends = Vec::new();
     for tick in 1..=144 {
         fixture.step(ExchangeInput::Tick);
@@ -297,7 +306,7 @@ fn attempts_get_longer_while_no_chunk_comes_but_keep_the_export_open() {
 fn a_chunk_that_waits_behind_a_slow_block_ends_no_import() {
     let blocks = blocks(0..2);
     let mut fixture = pulling(&blocks, config());
-    fixture.chunk(B, 1, chunk(None, &blocks[..1], MoreRows::More));
+    fixture.chunk(B, 1, chunk(None, &blocks[..1], ChunkContinuation::More));
     let (from, ticket, ..) = fetches(&fixture.store_knows_nothing())[0];
     let begins_again = |fixture: &mut Fixture| {
         (0..6 * config().fetch_ticks_max).for_each(|_| fixture.step(ExchangeInput::Tick));
@@ -323,7 +332,7 @@ fn another_leader_changes_nothing_unless_it_needs_more() {
 fn a_snapshot_that_is_gone_is_replaced_by_a_newer_one_and_payloads_are_kept() {
     let blocks = blocks(0..3);
     let mut fixture = pulling(&blocks, config());
-    fixture.chunk(B, 1, chunk(None, &blocks[..2], MoreRows::More));
+    fixture.chunk(B, 1, chunk(None, &blocks[..2], ChunkContinuation::More));
     for (from, ticket, named) in fetches(&fixture.store_knows_nothing()) {
         fixture.fetched(from, ticket, BlockDescriptor { name: named, length: 100 });
     }
@@ -331,7 +340,7 @@ fn a_snapshot_that_is_gone_is_replaced_by_a_newer_one_and_payloads_are_kept() {
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::ExportGone(ticket_of(B, 1)) });
     let (_, wanted) = fixture.asked();
     fixture.opened(B, wanted.ticket, 2, manifest(12, &blocks));
-    fixture.chunk(B, 2, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 2, chunk(None, &blocks, ChunkContinuation::Nothing));
     let asked: Vec<Multihash> = fetches(&fixture.store_knows_nothing()).into_iter().map(|(_, _, name)| name).collect();
     assert_eq!(asked, [blocks[2].name]);
 }
@@ -344,7 +353,7 @@ fn what_nobody_has_is_looked_for_in_a_newer_snapshot_and_then_named() {
         for _ in 0..40 {
             let effects = fixture.store_knows_nothing();
             for (from, ticket, name) in fetches(&effects) {
-                let missing = PayloadMissing { ticket, name, reason: MissingReason::Absent };
+                let missing = PayloadMissingResponse { ticket, name, reason: PayloadMissingReason::Absent };
                 fixture.step(ExchangeInput::Message { from, message: ExchangeMessage::Missing(missing) });
             }
             if effects.iter().any(|effect| matches!(effect, ExchangeEffect::ImportChunk { .. })) {
@@ -364,14 +373,14 @@ fn what_nobody_has_is_looked_for_in_a_newer_snapshot_and_then_named() {
         }
         None
     };
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     let Some(ExchangeEffect::Send { to: B, message: ExchangeMessage::SnapshotWanted(wanted) }) =
         nobody_has(&mut fixture)
     else {
         panic!("a newer snapshot was not asked for");
     };
     fixture.opened(B, wanted.ticket, 2, manifest(12, &blocks));
-    fixture.chunk(B, 2, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 2, chunk(None, &blocks, ChunkContinuation::Nothing));
     let stuck = ExchangeEffect::SnapshotStuck { name: blocks[0].name, position: at(1, 12) };
     assert_eq!(nobody_has(&mut fixture), Some(stuck));
 }
@@ -395,9 +404,9 @@ fn shed_by(
     fixture.offered(B, 5);
     let (_, wanted) = fixture.asked();
     fixture.opened(B, wanted.ticket, 1, manifest(9, &[stored[1], stored[3]]));
-    fixture.chunk(B, 1, chunk(None, &stored[1..2], MoreRows::More));
+    fixture.chunk(B, 1, chunk(None, &stored[1..2], ChunkContinuation::More));
     fixture.step(ExchangeInput::StoreListed { entries: stored[..4].to_vec(), next: Some(stored[3].name) });
-    fixture.chunk(B, 1, chunk(Some(stored[1].name), &stored[3..4], MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(Some(stored[1].name), &stored[3..4], ChunkContinuation::Nothing));
     fixture.step(ExchangeInput::StoreListed { entries: stored[4..].to_vec(), next: None });
     super::fixture::deletes(&fixture.effects())
 }
@@ -418,7 +427,7 @@ fn a_lost_tail_holds_the_sweep_but_a_full_node_still_frees_space() {
     };
     let [mut idle, full] = [(); 2].map(|()| {
         let mut fixture = Fixture::starting(config());
-        fixture.exchange.await_lost_tail(LostTail { term: Term(1), index: LogIndex(8) });
+        fixture.exchange.await_lost_tail(LostLogTail { term: Term(1), index: LogIndex(8) });
         fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
         fixture.step(ExchangeInput::Leader { term: Term(1), leader: Some(B) });
         assert!(!sweeps(&mut fixture));
@@ -441,10 +450,10 @@ fn a_log_that_grows_by_itself_needs_no_snapshot() {
 }
 
 /// Gives a snapshot of entry 8 to B.
-pub(super) fn giving(bounds: ExchangeConfig) -> (Fixture, ExportTicket, RemoteTicket) {
+pub(super) fn giving(bounds: PayloadExchangeConfig) -> (Fixture, SnapshotExportId, RemoteRequestId) {
     let mut fixture = Fixture::with(ME, bounds);
     fixture.applied(7, &[], &[]);
-    let wanted = SnapshotWanted { ticket: ticket_of(B, 1), least: LogIndex(5) };
+    let wanted = SnapshotExportRequest { ticket: ticket_of(B, 1), least: LogIndex(5) };
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::SnapshotWanted(wanted) });
     let [ExchangeEffect::OpenExport { export }] = fixture.effects()[..] else { panic!("an export is opened") };
     assert_eq!(fixture.exchange.compaction_floor(), LogIndex(7), "from the moment on in which it is wanted");
@@ -461,8 +470,8 @@ pub(super) fn giving(bounds: ExchangeConfig) -> (Fixture, ExportTicket, RemoteTi
 #[test]
 fn an_export_pays_for_inlined_and_deleted_blocks_but_not_for_visible_ones() {
     let large = |index| BlockDescriptor { length: 10_000, ..block(index) };
-    let survives = |after_put: &dyn Fn(&mut Fixture, u64, RemoteTicket)| {
-        let (mut fixture, _, remote) = giving(ExchangeConfig { pinned_payload_bytes_max: 50_000, ..config() });
+    let survives = |after_put: &dyn Fn(&mut Fixture, u64, RemoteRequestId)| {
+        let (mut fixture, _, remote) = giving(PayloadExchangeConfig { pinned_payload_bytes_max: 50_000, ..config() });
         for index in (10..50).step_by(2) {
             fixture.appended(index, &[large(index)]);
             fixture.applied(index, &[large(index)], &[]);
@@ -485,7 +494,7 @@ fn an_export_pays_for_inlined_and_deleted_blocks_but_not_for_visible_ones() {
     assert!(!survives(&|fixture, index, _| delete(fixture, index, 4_000)));
     assert!(survives(&|fixture, index, export| {
         delete(fixture, index, 4_000);
-        let needed = ExportNeeded { export, after: LogIndex(index.saturating_sub(18)) };
+        let needed = SnapshotExportKeepAlive { export, after: LogIndex(index.saturating_sub(18)) };
         fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::ExportNeeded(needed) });
     }));
 }
@@ -493,7 +502,7 @@ fn an_export_pays_for_inlined_and_deleted_blocks_but_not_for_visible_ones() {
 #[test]
 fn an_export_keeps_a_bounded_number_of_deleted_blocks() {
     for (deleted, exports) in [(10, 1), (11, 0)] {
-        let (mut fixture, ..) = giving(ExchangeConfig { pinned_entries_max: 10, ..config() });
+        let (mut fixture, ..) = giving(PayloadExchangeConfig { pinned_entries_max: 10, ..config() });
         fixture.applied(9, &[], &blocks(0..deleted));
         fixture.store_knows_nothing();
         fixture.ticks(1);
@@ -505,7 +514,7 @@ fn an_export_keeps_a_bounded_number_of_deleted_blocks() {
 fn the_small_blocks_of_a_chunk_take_few_round_trips() {
     let blocks = blocks(0..992);
     let mut fixture = pulling(&blocks, config());
-    fixture.chunk(B, 1, chunk(None, &blocks, MoreRows::Nothing));
+    fixture.chunk(B, 1, chunk(None, &blocks, ChunkContinuation::Nothing));
     assert_eq!([1; 6].map(|ticks| fixture.round_trip(ticks, usize::MAX)), [32, 64, 128, 256, 512, 0]);
 }
 
@@ -513,7 +522,7 @@ fn the_small_blocks_of_a_chunk_take_few_round_trips() {
 fn a_member_gives_what_an_earlier_life_applied() {
     let mut fixture = Fixture::with(ME, config());
     fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex(7) });
-    let wanted = SnapshotWanted { ticket: ticket_of(B, 1), least: LogIndex(7) };
+    let wanted = SnapshotExportRequest { ticket: ticket_of(B, 1), least: LogIndex(7) };
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::SnapshotWanted(wanted) });
     assert!(matches!(fixture.effects()[..], [ExchangeEffect::OpenExport { .. }]), "though it applied nothing itself");
 }
@@ -524,7 +533,7 @@ fn a_removed_node_gets_no_snapshot() {
         let mut fixture = Fixture::with(ME, config());
         fixture.applied(7, &[], &[]);
         fixture.step(ExchangeInput::Membership { membership: Membership { removed_through, ..voters(&[ME]) } });
-        let wanted = SnapshotWanted { ticket: ticket_of(B, 1), least: LogIndex(5) };
+        let wanted = SnapshotExportRequest { ticket: ticket_of(B, 1), least: LogIndex(5) };
         fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::SnapshotWanted(wanted) });
         fixture.effects().iter().any(|effect| matches!(effect, ExchangeEffect::OpenExport { .. }))
     };
@@ -534,9 +543,9 @@ fn a_removed_node_gets_no_snapshot() {
 
 #[test]
 fn a_tail_that_waits_for_the_member_that_is_fed_ends_no_export() {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { pinned_payload_bytes_max: 10, ..config() });
+    let mut fixture = Fixture::with(ME, PayloadExchangeConfig { pinned_payload_bytes_max: 10, ..config() });
     fixture.applied(7, &[], &[]);
-    let wanted = SnapshotWanted { ticket: ticket_of(B, 1), least: LogIndex(5) };
+    let wanted = SnapshotExportRequest { ticket: ticket_of(B, 1), least: LogIndex(5) };
     fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::SnapshotWanted(wanted) });
     let tail = blocks(0..3);
     for (index, block) in (8..).zip(&tail) {
@@ -552,11 +561,11 @@ fn a_tail_that_waits_for_the_member_that_is_fed_ends_no_export() {
 #[test]
 fn an_export_keeps_the_log_until_it_is_closed_or_nobody_asks_or_it_keeps_too_much() {
     let pinned = |fixture: &Fixture| fixture.exchange.compaction_floor();
-    let open = |pinned_entries_max| giving(ExchangeConfig { pinned_entries_max, ..config() });
-    let gone = |mut fixture: Fixture, export: ExportTicket, remote: RemoteTicket| {
+    let open = |pinned_entries_max| giving(PayloadExchangeConfig { pinned_entries_max, ..config() });
+    let gone = |mut fixture: Fixture, export: SnapshotExportId, remote: RemoteRequestId| {
         assert!(fixture.effects().contains(&ExchangeEffect::CloseExport { export }));
         assert_eq!(pinned(&fixture), LogIndex(u64::MAX));
-        let wanted = ChunkWanted { export: remote, after: None };
+        let wanted = SnapshotChunkRequest { export: remote, after: None };
         fixture.step(ExchangeInput::Message { from: B, message: ExchangeMessage::ChunkWanted(wanted) });
         assert_eq!(said(&fixture.effects()), [(B, ExchangeMessage::ExportGone(remote))]);
     };
@@ -578,7 +587,7 @@ fn an_export_keeps_the_log_until_it_is_closed_or_nobody_asks_or_it_keeps_too_muc
 fn the_log_is_kept_for_a_receiver_that_gets_on_until_its_own_is_level() {
     let (mut fixture, export, remote) = giving(config());
     let needs = |fixture: &mut Fixture, from, after| {
-        let needed = ExportNeeded { export: remote, after: LogIndex(after) };
+        let needed = SnapshotExportKeepAlive { export: remote, after: LogIndex(after) };
         fixture.step(ExchangeInput::Message { from, message: ExchangeMessage::ExportNeeded(needed) });
         let floor = fixture.exchange.compaction_floor();
         (fixture.effects(), floor)

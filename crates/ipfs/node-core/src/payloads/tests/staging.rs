@@ -2,15 +2,16 @@
 
 use blockraft_types::LogIndex;
 
-use crate::payloads::message::{PushVerdict, RefusalReason};
+use crate::payloads::message::{PayloadPushResult, PayloadRefusalReason};
 use crate::payloads::tests::fixture::{B, Fixture, at, block, config, deletes, receipts};
-use crate::payloads::{BlockDescriptor, ExchangeConfig, ExchangeEffect, ExchangeInput};
+use crate::payloads::{BlockDescriptor, ExchangeEffect, ExchangeInput, PayloadExchangeConfig};
 
 #[test]
 fn blocks_deleted_before_a_restart_block_no_put_and_the_surplus_is_evicted() {
-    for config in
-        [ExchangeConfig { staged_bytes_max: 300, ..small() }, ExchangeConfig { staged_blocks_max: 3, ..small() }]
-    {
+    for config in [
+        PayloadExchangeConfig { staged_bytes_max: 300, ..small() },
+        PayloadExchangeConfig { staged_blocks_max: 3, ..small() },
+    ] {
         let mut fixture = Fixture::starting(config);
         fixture.step(ExchangeInput::Replayed { position: at(1, 1), names: many() });
         fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex(1) });
@@ -22,7 +23,7 @@ fn blocks_deleted_before_a_restart_block_no_put_and_the_surplus_is_evicted() {
 
 #[test]
 fn blocks_of_refused_entries_block_no_put_and_the_surplus_is_evicted() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 300, ..small() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { staged_bytes_max: 300, ..small() });
     for (index, block) in (1..).zip(many()) {
         fixture.staged(block);
         fixture.appended(index, &[block]);
@@ -34,7 +35,7 @@ fn blocks_of_refused_entries_block_no_put_and_the_surplus_is_evicted() {
 
 #[test]
 fn blocks_of_truncated_entries_block_no_put_and_the_surplus_is_evicted() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 300, ..small() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { staged_bytes_max: 300, ..small() });
     fixture.appended(1, &many());
     fixture.step(ExchangeInput::Truncated { from: LogIndex(1) });
     fixture.step(ExchangeInput::Appended { position: at(2, 1), names: Vec::new() });
@@ -44,7 +45,8 @@ fn blocks_of_truncated_entries_block_no_put_and_the_surplus_is_evicted() {
 
 #[test]
 fn orphans_block_no_put_and_keep_their_grace_period() {
-    let mut fixture = Fixture::starting(ExchangeConfig { staged_bytes_max: 300, staged_blocks_max: 20, ..small() });
+    let mut fixture =
+        Fixture::starting(PayloadExchangeConfig { staged_bytes_max: 300, staged_blocks_max: 20, ..small() });
     fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     fixture.ticks(1);
     fixture.effects();
@@ -60,20 +62,21 @@ fn orphans_block_no_put_and_keep_their_grace_period() {
 
 #[test]
 fn recent_surplus_blocks_dont_delay_the_eviction_of_an_old_block() {
-    let mut fixture = Fixture::with(B, ExchangeConfig { staged_bytes_max: 100, ..small() });
+    let mut fixture = Fixture::with(B, PayloadExchangeConfig { staged_bytes_max: 100, ..small() });
     fixture.staged(block(0));
     fixture.ticks(EVICT_TICKS);
     fixture.appended(1, &many());
     fixture.step(ExchangeInput::Truncated { from: LogIndex(1) });
     fixture.step(ExchangeInput::Persisted { position: at(2, 1) });
     fixture.pushed(B, block(21), 1);
-    assert_eq!(receipts(&fixture.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&fixture.effects()), [(B, PayloadPushResult::Refused(PayloadRefusalReason::Full))]);
     assert_eq!(deletes(&fixture.rows_are_absent(1)), [block(0).name]);
 }
 
 #[test]
 fn an_eviction_frees_counted_space_although_older_surplus_blocks_wait() {
-    let mut fixture = Fixture::starting(ExchangeConfig { staged_bytes_max: 100, staged_blocks_max: 20, ..small() });
+    let mut fixture =
+        Fixture::starting(PayloadExchangeConfig { staged_bytes_max: 100, staged_blocks_max: 20, ..small() });
     fixture.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     fixture.ticks(1);
     fixture.effects();
@@ -81,7 +84,7 @@ fn an_eviction_frees_counted_space_although_older_surplus_blocks_wait() {
     fixture.rows_are_absent(0);
     fixture.ticks(EVICT_TICKS);
     fixture.pushed(B, block(21), 1);
-    assert_eq!(receipts(&fixture.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&fixture.effects()), [(B, PayloadPushResult::Refused(PayloadRefusalReason::Full))]);
     assert_eq!(deletes(&fixture.rows_are_absent(1)).len(), 1);
     assert_eq!(fixture.exchange.status().staged_bytes, 0);
 }
@@ -96,8 +99,8 @@ fn assert_surplus_is_evicted(fixture: &mut Fixture) {
     assert_eq!(fixture.exchange.status().staged_bytes, 0);
 }
 
-fn small() -> ExchangeConfig {
-    ExchangeConfig { puts_max: 2, put_bytes_max: 200, evict_ticks_min: EVICT_TICKS, ..config() }
+fn small() -> PayloadExchangeConfig {
+    PayloadExchangeConfig { puts_max: 2, put_bytes_max: 200, evict_ticks_min: EVICT_TICKS, ..config() }
 }
 
 fn many() -> Vec<BlockDescriptor> {

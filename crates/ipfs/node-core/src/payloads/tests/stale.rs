@@ -3,7 +3,7 @@
 use blockraft_types::LogIndex;
 
 use super::fixture::{B, C, Fixture, block, config, receipts, stores};
-use crate::payloads::message::PushVerdict;
+use crate::payloads::message::PayloadPushResult;
 use crate::payloads::{ExchangeInput, LeaseHolder, PutId};
 
 /// A node with a durable copy of block 1. The lease keeps the ledger's record.
@@ -28,7 +28,7 @@ fn receipt_waits_for_the_store(fixture: &mut Fixture) {
     assert_eq!(stores(&effects), [block(1)]);
     assert_eq!(receipts(&effects), []);
     fixture.stored(block(1));
-    assert_eq!(receipts(&fixture.effects()), [(C, PushVerdict::Durable)]);
+    assert_eq!(receipts(&fixture.effects()), [(C, PayloadPushResult::Durable)]);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn a_deleted_block_goes_to_the_store_when_put_pushed_or_inlined() {
 fn a_written_copy_is_trusted_for_a_grace_period() {
     let mut fixture = holding();
     fixture.pushed(C, block(1), 1);
-    assert_eq!(receipts(&fixture.effects()), [(C, PushVerdict::Durable)]);
+    assert_eq!(receipts(&fixture.effects()), [(C, PayloadPushResult::Durable)]);
     fixture.ticks(config().grace_ticks);
     fixture.pushed(C, block(1), 2);
     receipt_waits_for_the_store(&mut fixture);

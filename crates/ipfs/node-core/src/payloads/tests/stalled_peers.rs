@@ -4,18 +4,22 @@ use blockraft_types::NodeId;
 
 use super::fixture::{B, C, Fixture, ME, block, config, pushes};
 use crate::payloads::input::PushOutcome;
-use crate::payloads::message::{PushVerdict, RefusalReason};
-use crate::payloads::{ExchangeConfig, ExchangeInput, PutId};
+use crate::payloads::message::{PayloadPushResult, PayloadRefusalReason};
+use crate::payloads::{ExchangeInput, PayloadExchangeConfig, PutId};
 
-const REFUSED: PushVerdict = PushVerdict::Refused(RefusalReason::Full);
+const REFUSED: PayloadPushResult = PayloadPushResult::Refused(PayloadRefusalReason::Full);
 
 /// The blocks that fit into a lane.
 const LANE: usize = 8;
 
 /// A node whose puts, twice as many as fit into a lane, never run out of time.
 fn with_open_puts(leader: NodeId) -> Fixture {
-    let config =
-        ExchangeConfig { lane_bytes_max: 100 * LANE as u64, put_ticks_max: 10_000, grace_ticks: 20_000, ..config() };
+    let config = PayloadExchangeConfig {
+        lane_bytes_max: 100 * LANE as u64,
+        put_ticks_max: 10_000,
+        grace_ticks: 20_000,
+        ..config()
+    };
     let mut fixture = Fixture::with(leader, config);
     put(&mut fixture, 0..2 * LANE as u64);
     fixture
@@ -29,7 +33,7 @@ fn put(fixture: &mut Fixture, numbers: core::ops::Range<u64>) {
 }
 
 /// Lets the pushes to `peer` arrive, and acknowledges them if there is a verdict. Returns their number.
-fn deliver(fixture: &mut Fixture, peer: NodeId, verdict: Option<PushVerdict>) -> usize {
+fn deliver(fixture: &mut Fixture, peer: NodeId, verdict: Option<PayloadPushResult>) -> usize {
     let sent = pushes(&fixture.effects(), peer);
     for (ticket, payload) in &sent {
         fixture.step(ExchangeInput::PushEnded { to: peer, ticket: *ticket, outcome: PushOutcome::Sent });
@@ -41,7 +45,7 @@ fn deliver(fixture: &mut Fixture, peer: NodeId, verdict: Option<PushVerdict>) ->
 }
 
 /// The pushes to `B` within so many ticks.
-fn stall(fixture: &mut Fixture, ticks: u64, verdict: Option<PushVerdict>) -> usize {
+fn stall(fixture: &mut Fixture, ticks: u64, verdict: Option<PayloadPushResult>) -> usize {
     let tick = |_| {
         fixture.ticks(1);
         deliver(fixture, B, verdict)
@@ -71,8 +75,10 @@ fn a_lane_widens_again_as_the_peer_keeps_blocks() {
     stall(&mut fixture, 100, Some(REFUSED));
     put(&mut fixture, 100..200);
     fixture.ticks(8 * config().retry_ticks);
-    let widths: Vec<usize> =
-        (0..116).map(|_| deliver(&mut fixture, B, Some(PushVerdict::Durable))).take_while(|sent| *sent > 0).collect();
+    let widths: Vec<usize> = (0..116)
+        .map(|_| deliver(&mut fixture, B, Some(PayloadPushResult::Durable)))
+        .take_while(|sent| *sent > 0)
+        .collect();
     assert_eq!(widths.iter().sum::<usize>(), 116, "no pause follows a receipt: {widths:?}");
     assert_eq!((widths[0], widths.iter().max()), (1, Some(&LANE)), "{widths:?}");
 }
@@ -90,7 +96,7 @@ fn a_new_connection_has_the_whole_lane() {
 fn puts_that_found_all_lanes_full_take_whichever_has_capacity() {
     for healthy in [B, C] {
         let mut fixture = with_open_puts(ME);
-        let sent = [(); 2].map(|()| deliver(&mut fixture, healthy, Some(PushVerdict::Durable)));
+        let sent = [(); 2].map(|()| deliver(&mut fixture, healthy, Some(PayloadPushResult::Durable)));
         assert_eq!(sent, [LANE, LANE], "to {healthy}");
     }
 }
@@ -113,24 +119,24 @@ fn a_ready_put_leaves_the_queues() {
     let mut fixture = with_open_puts(ME);
     let first = fixture.effects();
     for (ticket, payload) in pushes(&first, B) {
-        fixture.receipt(B, ticket, payload, PushVerdict::Durable);
+        fixture.receipt(B, ticket, payload, PayloadPushResult::Durable);
     }
-    assert_eq!(deliver(&mut fixture, B, Some(PushVerdict::Durable)), LANE);
+    assert_eq!(deliver(&mut fixture, B, Some(PayloadPushResult::Durable)), LANE);
     for (ticket, payload) in pushes(&first, C) {
-        fixture.receipt(C, ticket, payload, PushVerdict::Durable);
+        fixture.receipt(C, ticket, payload, PayloadPushResult::Durable);
     }
     assert_eq!(pushes(&fixture.effects(), C), []);
 }
 
 #[test]
 fn a_put_doesnt_rely_on_a_peer_that_wasted_the_last_push() {
-    let mut fixture = Fixture::with(ME, ExchangeConfig { lane_bytes_max: 150, ..config() });
+    let mut fixture = Fixture::with(ME, PayloadExchangeConfig { lane_bytes_max: 150, ..config() });
     put(&mut fixture, 0..1);
     let first = fixture.effects();
     fixture.receipt(B, pushes(&first, B)[0].0, block(0), REFUSED);
     put(&mut fixture, 1..2);
     let second = fixture.effects();
     assert_eq!((pushes(&second, B).len(), pushes(&second, C).len()), (1, 0));
-    fixture.receipt(C, pushes(&first, C)[0].0, block(0), PushVerdict::Durable);
+    fixture.receipt(C, pushes(&first, C)[0].0, block(0), PayloadPushResult::Durable);
     assert_eq!(pushes(&fixture.effects(), C).len(), 1);
 }

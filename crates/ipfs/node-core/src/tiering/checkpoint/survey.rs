@@ -23,16 +23,16 @@ use tracing::warn;
 
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest};
-use crate::tiering::error::ColdError;
+use crate::tiering::error::TieringError;
 use crate::tiering::parents::{ChunkChecker, find_manifest, read_manifest, unless_refused};
 use crate::tiering::prefix::checkpoint_id;
-use crate::tiering::tiering_context::TaskRound;
+use crate::tiering::tiering_context::TieringTaskRound;
 
 /// The result of the leader's last check of the published checkpoints and the newest restore point.
 #[derive(Debug, Default)]
-pub(super) struct CheckpointSurvey {
+pub(super) struct CheckpointCheckResult {
     /// Newest first.
-    found: Vec<SurveyedCheckpoint>,
+    found: Vec<CheckedCheckpoint>,
     /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
     pub(super) damage: Option<String>,
     hashed_at: Option<Duration>,
@@ -42,7 +42,7 @@ pub(super) struct CheckpointSurvey {
 }
 
 #[derive(Debug)]
-struct SurveyedCheckpoint {
+struct CheckedCheckpoint {
     checkpoint: Checkpoint,
     /// The time of the full dump; `None` unless the checkpoint is intact.
     base: Option<u64>,
@@ -50,9 +50,13 @@ struct SurveyedCheckpoint {
     has_gaps: bool,
 }
 
-impl CheckpointSurvey {
+impl CheckpointCheckResult {
     /// Repeats the check after each checkpoint and each scrub, and periodically.
-    pub(super) async fn refresh(&mut self, round: &TaskRound<'_>, chunks: &mut ChunkChecker) -> Result<(), ColdError> {
+    pub(super) async fn refresh(
+        &mut self,
+        round: &TieringTaskRound<'_>,
+        chunks: &mut ChunkChecker,
+    ) -> Result<(), TieringError> {
         let tier = &round.tier;
         self.found.retain(|found| tier.checkpoints.contains(&found.checkpoint));
         let Some(newest) = tier.published().next_back() else { return Ok(()) };
@@ -76,11 +80,11 @@ impl CheckpointSurvey {
         // A purge or another leader may have removed a state in the meantime.
         let (now, _) = round.tier_now()?;
         if now.saved() != tier.saved() || !now.published().eq(tier.published()) {
-            return Err(ColdError::Outdated);
+            return Err(TieringError::Outdated);
         }
         self.found = Vec::new();
         self.damage = None;
-        for SurveyTarget { checkpoint, key, manifest } in states {
+        for CheckpointCheckTarget { checkpoint, key, manifest } in states {
             let lost = manifest.as_ref().map_or_else(|| Some(key.clone()), |it| it.missing_chunk(&listing));
             if let Some(lost) = lost.as_ref().filter(|_| checkpoint.is_none_or(|it| it.epoch == tier.epoch)) {
                 warn!(state = key, key = prefix.path(lost), "saved_state_damaged");
@@ -90,7 +94,7 @@ impl CheckpointSurvey {
             }
             let has_gaps = manifest.as_ref().is_some_and(|it| it.lost_blocks > 0);
             let base = manifest.filter(|_| lost.is_none()).map(|it| it.base());
-            self.found.extend(checkpoint.map(|checkpoint| SurveyedCheckpoint { checkpoint, base, has_gaps }));
+            self.found.extend(checkpoint.map(|checkpoint| CheckedCheckpoint { checkpoint, base, has_gaps }));
         }
         if hashes {
             self.hashed_at = Some(round.host.now());
@@ -100,12 +104,12 @@ impl CheckpointSurvey {
     }
 
     /// Whether a full checkpoint is due at once: the newest state is damaged, or all states depend on one dump.
-    pub(super) fn lacks_dump(&self, round: &TaskRound<'_>) -> bool {
+    pub(super) fn lacks_dump(&self, round: &TieringTaskRound<'_>) -> bool {
         self.damage.is_some() || wants_spare(round) && !self.found.is_empty() && self.spare(round).is_none()
     }
 
     /// Whether the next checkpoint should be full, so that the spare stops holding deleted blocks.
-    pub(super) fn has_old_spare(&self, round: &TaskRound<'_>) -> bool {
+    pub(super) fn has_old_spare(&self, round: &TieringTaskRound<'_>) -> bool {
         self.extra_spare(round).is_some_and(|spare| {
             let time = Some(Duration::from_secs(spare.time));
             spare.begun < round.tier.changed && round.has_passed(time, round.policy.beat * SPARE_BEATS)
@@ -113,7 +117,7 @@ impl CheckpointSurvey {
     }
 
     /// Whether a checkpoint is damaged, or may hold deleted blocks. An idle cluster continues until none is left.
-    pub(super) fn has_outdated(&self, round: &TaskRound<'_>) -> bool {
+    pub(super) fn has_outdated(&self, round: &TieringTaskRound<'_>) -> bool {
         let may_wait = !self.has_old_spare(round) && self.found.iter().all(|found| !found.has_gaps);
         let excused = self.extra_spare(round).filter(|_| may_wait);
         let mut others = self.found.iter().filter(|found| Some(found.checkpoint) != excused);
@@ -122,7 +126,7 @@ impl CheckpointSurvey {
 
     /// Whether a checkpoint is kept although there are enough newer ones: the newest intact one, the spare, and the
     /// last one from before a loss of blocks. A purge drops these too.
-    pub(super) fn keeps(&self, round: &TaskRound<'_>, begun: CommandPosition) -> bool {
+    pub(super) fn keeps(&self, round: &TieringTaskRound<'_>, begun: CommandPosition) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
         // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
         let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
@@ -132,32 +136,35 @@ impl CheckpointSurvey {
     }
 
     /// The newest intact checkpoint of this epoch that shares no chunk with the newest intact one.
-    fn spare(&self, round: &TaskRound<'_>) -> Option<&SurveyedCheckpoint> {
+    fn spare(&self, round: &TieringTaskRound<'_>) -> Option<&CheckedCheckpoint> {
         let mut intact = self.found.iter().filter(|it| it.base.is_some() && it.checkpoint.epoch == round.tier.epoch);
         let newest = intact.next().filter(|_| wants_spare(round))?;
         intact.find(|found| found.base != newest.base)
     }
 
     /// The spare, if it is kept in addition to the configured number of checkpoints.
-    fn extra_spare(&self, round: &TaskRound<'_>) -> Option<Checkpoint> {
+    fn extra_spare(&self, round: &TieringTaskRound<'_>) -> Option<Checkpoint> {
         let spare = self.spare(round)?.checkpoint;
         self.found.iter().skip(round.policy.checkpoints_kept).any(|found| found.checkpoint == spare).then_some(spare)
     }
 }
 
-const fn wants_spare(round: &TaskRound<'_>) -> bool {
+const fn wants_spare(round: &TieringTaskRound<'_>) -> bool {
     round.policy.checkpoints_kept > 1
 }
 
 /// A checkpoint, or else a restore point, with the key of its manifest.
-struct SurveyTarget {
+struct CheckpointCheckTarget {
     checkpoint: Option<Checkpoint>,
     key: String,
     manifest: Option<BackupManifest>,
 }
 
 /// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
-async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<SurveyTarget>, ColdError> {
+async fn read_states(
+    round: &TieringTaskRound<'_>,
+    newest: &Checkpoint,
+) -> Result<Vec<CheckpointCheckTarget>, TieringError> {
     let tier = &round.tier;
     let prefix = round.prefix().await?;
     let mut states = Vec::new();
@@ -165,7 +172,7 @@ async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<S
     for checkpoint in tier.published().rev().copied().collect::<Vec<_>>() {
         let id = checkpoint_id(&checkpoint);
         let read = read_manifest(&prefix, MANIFESTS, &id, lengths.get(&id).copied().unwrap_or(0)).await;
-        states.push(SurveyTarget {
+        states.push(CheckpointCheckTarget {
             checkpoint: Some(checkpoint),
             key: manifest::key(&id),
             manifest: unless_refused(read)?,
@@ -174,7 +181,11 @@ async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<S
     if let Some(history) = tier.history.filter(|it| newest.epoch == tier.epoch && newest.time < it.newest.time) {
         let id = manifest::id(history.newest.time, tier.epoch.0);
         let read = find_manifest(&prefix, POINTS, &id).await;
-        states.push(SurveyTarget { checkpoint: None, key: manifest::point_key(&id), manifest: unless_refused(read)? });
+        states.push(CheckpointCheckTarget {
+            checkpoint: None,
+            key: manifest::point_key(&id),
+            manifest: unless_refused(read)?,
+        });
     }
     Ok(states)
 }

@@ -1,12 +1,16 @@
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node_core::payloads::effect::StoreIntent;
+use blockraft_node_core::payloads::effect::ExistingCopyPolicy;
 use bytes::Bytes;
 use futures::FutureExt;
 
 use super::*;
 
-fn store(bytes: impl Into<Bytes>, space: WriteSpace) -> ExchangeEffect<VouchedBlock> {
-    ExchangeEffect::Store { payload: Block::hash(HashCode::Sha2_256, bytes).into(), intent: StoreIntent::Keep, space }
+fn store(bytes: impl Into<Bytes>, space: WriteSpaceAllowance) -> ExchangeEffect<VouchedBlock> {
+    ExchangeEffect::Store {
+        payload: Block::hash(HashCode::Sha2_256, bytes).into(),
+        intent: ExistingCopyPolicy::Keep,
+        space,
+    }
 }
 
 fn ready(op: u64) -> ExchangeEffect<VouchedBlock> {
@@ -47,9 +51,9 @@ fn held_effects_wake_the_receiver_once_at_their_release() {
 #[test]
 fn only_small_blocks_outside_the_reserve_share_a_write() {
     for (length, space, shares) in [
-        (SMALL_BYTES_MAX, WriteSpace::Common, true),
-        (SMALL_BYTES_MAX + 1, WriteSpace::Common, false),
-        (1, WriteSpace::Reserve, false),
+        (SMALL_BYTES_MAX, WriteSpaceAllowance::Common, true),
+        (SMALL_BYTES_MAX + 1, WriteSpaceAllowance::Common, false),
+        (1, WriteSpaceAllowance::Reserve, false),
     ] {
         let (mut sender, mut receiver) = new();
         sender.send(|push| push(store(vec![0; length], space)));
@@ -62,10 +66,10 @@ fn only_small_blocks_outside_the_reserve_share_a_write() {
 fn no_payload_is_kept_without_a_receiver() {
     let (mut sender, receiver) = new();
     let bytes = Bytes::from(vec![0; 10]);
-    sender.send(|push| push(store(bytes.clone(), WriteSpace::Common)));
+    sender.send(|push| push(store(bytes.clone(), WriteSpaceAllowance::Common)));
     assert!(!bytes.is_unique());
     drop(receiver);
-    sender.send(|push| push(store(bytes.clone(), WriteSpace::Common)));
+    sender.send(|push| push(store(bytes.clone(), WriteSpaceAllowance::Common)));
     assert!(bytes.is_unique());
 }
 

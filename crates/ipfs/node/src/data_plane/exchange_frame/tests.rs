@@ -1,23 +1,23 @@
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node_core::payloads::message::PushBegun;
+use blockraft_node_core::payloads::message::PayloadPushAnnouncement;
 use blockraft_test_inputs::check_parser;
 use blockraft_types::{BootNonce, Incarnation};
 
 use super::*;
 
-fn ticket(counter: u64) -> RemoteTicket {
-    RemoteTicket { incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(7), counter }
+fn ticket(counter: u64) -> RemoteRequestId {
+    RemoteRequestId { incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(7), counter }
 }
 
-fn header() -> BulkHeader {
-    BulkHeader::Push { ticket: ticket(9), name: Multihash::of(HashCode::Sha2_256, b"hello") }
+fn header() -> BulkTransferHeader {
+    BulkTransferHeader::Push { ticket: ticket(9), name: Multihash::of(HashCode::Sha2_256, b"hello") }
 }
 
 #[test]
 fn a_header_comes_back_with_the_checksum_that_it_left_with() {
     for checksum in [None, Some(0), Some(0x0102_0304)] {
         let frame = encode_bulk_header(&header(), checksum).unwrap();
-        assert_eq!(decode_transfer(frame).unwrap(), BulkContent::One(header(), checksum));
+        assert_eq!(decode_transfer(frame).unwrap(), BulkTransferContent::One(header(), checksum));
     }
 }
 
@@ -31,7 +31,7 @@ fn a_checksum_of_another_length_is_refused() {
 #[test]
 fn without_a_checksum_the_header_has_no_trailing_bytes() {
     let frame = encode_bulk_header(&header(), None).unwrap();
-    let (read, behind): (BulkHeader, Bytes) = frame::decode(FrameKind::Exchange, frame).unwrap();
+    let (read, behind): (BulkTransferHeader, Bytes) = frame::decode(FrameKind::Exchange, frame).unwrap();
     assert_eq!((read, behind.len()), (header(), 0));
 }
 
@@ -39,7 +39,7 @@ fn without_a_checksum_the_header_has_no_trailing_bytes() {
 fn messages_come_back_whether_they_share_a_frame_or_not() {
     let message = |counter: u64| {
         let name = Multihash::of(HashCode::Blake3, &counter.to_le_bytes());
-        ExchangeMessage::PushBegun(PushBegun { ticket: ticket(counter), name, length: 8 })
+        ExchangeMessage::PushBegun(PayloadPushAnnouncement { ticket: ticket(counter), name, length: 8 })
     };
     assert_eq!(decode_messages(encode_message(&message(1)).unwrap()).unwrap(), [message(1)]);
     let mut messages: Vec<ExchangeMessage> = (0..GROUP_MEMBERS_MAX as u64).map(message).collect();
@@ -56,10 +56,10 @@ fn messages_come_back_whether_they_share_a_frame_or_not() {
 fn small_blocks_share_a_transfer() {
     let block = |text: &'static str| VouchedBlock::from(Block::hash(HashCode::Sha2_256, text));
     let pushes = [(ticket(1), block("one")), (ticket(2), block("")), (ticket(3), block("three"))];
-    let (header, body) = encode_blocks(DeliveryReason::Push, &pushes).unwrap();
+    let (header, body) = encode_blocks(BlockDeliveryReason::Push, &pushes).unwrap();
     assert_eq!(body, "onethree");
-    assert!(frame::decode::<BulkHeader>(FrameKind::Exchange, header.clone()).is_err());
-    let BulkContent::Blocks(DeliveryReason::Push, read) = decode_transfer(header).unwrap() else {
+    assert!(frame::decode::<BulkTransferHeader>(FrameKind::Exchange, header.clone()).is_err());
+    let BulkTransferContent::Blocks(BlockDeliveryReason::Push, read) = decode_transfer(header).unwrap() else {
         panic!("it holds several")
     };
     let said = read.iter().map(|pushed| (pushed.ticket, pushed.name, pushed.length, pushed.checksum));
@@ -73,17 +73,20 @@ fn small_blocks_share_a_transfer() {
 fn fetched_blocks_differ_from_pushed_ones_by_their_mark() {
     let blocks = [(ticket(1), VouchedBlock::from(Block::hash(HashCode::Sha2_256, "one")))];
     let [pushed, fetched] =
-        [DeliveryReason::Push, DeliveryReason::Fetched].map(|kind| encode_blocks(kind, &blocks).unwrap().0);
+        [BlockDeliveryReason::Push, BlockDeliveryReason::Fetched].map(|kind| encode_blocks(kind, &blocks).unwrap().0);
     assert_eq!([pushed[PRELUDE_BYTES], fetched[PRELUDE_BYTES]], [0xff, 0xfe]);
-    assert!(frame::decode::<BulkHeader>(FrameKind::Exchange, fetched.clone()).is_err());
-    let BulkContent::Blocks(_, packed) = decode_transfer(pushed).unwrap() else { panic!("a shared transfer") };
-    assert_eq!(decode_transfer(fetched).unwrap(), BulkContent::Blocks(DeliveryReason::Fetched, packed));
+    assert!(frame::decode::<BulkTransferHeader>(FrameKind::Exchange, fetched.clone()).is_err());
+    let BulkTransferContent::Blocks(_, packed) = decode_transfer(pushed).unwrap() else { panic!("a shared transfer") };
+    assert_eq!(decode_transfer(fetched).unwrap(), BulkTransferContent::Blocks(BlockDeliveryReason::Fetched, packed));
 }
 
 #[test]
 fn mutated_exchange_messages_survive_encoding() {
-    let message =
-        ExchangeMessage::PushBegun(PushBegun { ticket: ticket(1), name: header().name().unwrap(), length: 8 });
+    let message = ExchangeMessage::PushBegun(PayloadPushAnnouncement {
+        ticket: ticket(1),
+        name: header().name().unwrap(),
+        length: 8,
+    });
     let samples = [encode_message(&message).unwrap(), encode_messages(vec![message; 2]).unwrap()];
     check_parser(&samples, |bytes| {
         let Ok(messages) = decode_messages(Bytes::copy_from_slice(bytes)) else { return false };
@@ -95,15 +98,17 @@ fn mutated_exchange_messages_survive_encoding() {
 #[test]
 fn mutated_transfer_headers_survive_encoding_or_name_few_blocks() {
     let blocks = [1, 2].map(|counter| (ticket(counter), VouchedBlock::from(Block::hash(HashCode::Sha2_256, "one"))));
-    let samples =
-        [encode_bulk_header(&header(), Some(7)).unwrap(), encode_blocks(DeliveryReason::Fetched, &blocks).unwrap().0];
+    let samples = [
+        encode_bulk_header(&header(), Some(7)).unwrap(),
+        encode_blocks(BlockDeliveryReason::Fetched, &blocks).unwrap().0,
+    ];
     check_parser(&samples, |bytes| {
         let Ok(transfer) = decode_transfer(Bytes::copy_from_slice(bytes)) else { return false };
         match &transfer {
-            BulkContent::One(header, checksum) => {
+            BulkTransferContent::One(header, checksum) => {
                 assert_eq!(decode_transfer(encode_bulk_header(header, *checksum).unwrap()).unwrap(), transfer);
             }
-            BulkContent::Blocks(_, blocks) => assert!(blocks.len() <= GROUP_MEMBERS_MAX),
+            BulkTransferContent::Blocks(_, blocks) => assert!(blocks.len() <= GROUP_MEMBERS_MAX),
         }
         true
     });

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{DagCompleteness, DagLinks, Label, Outcome, PinMode, PinPhase};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::{RequestId, Sequence};
+use blockraft_types::{RequestId, SessionSequenceNumber};
 use tokio::time::Instant;
 
 use super::{GarbageCollector, GcPause, GcWalk, LONG_PAUSE};
@@ -40,7 +40,8 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
     let name = |seed| leaf(seed).multihash;
 
     assert_eq!(node.put(block(0)).await.expect("put").outcome, Outcome::AlreadyPresent);
-    let request_id = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    let request_id =
+        RequestId { session, sequence: SessionSequenceNumber(1), first_unanswered: SessionSequenceNumber(1) };
     assert_eq!(node.put_in(request_id, block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
     assert!(node.has(name(2), Consistency::default()).await.expect("answered").value);
     assert!(node.get(name(3), Consistency::default()).await.expect("answered").value.is_some());

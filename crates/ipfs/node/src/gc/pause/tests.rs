@@ -7,14 +7,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{DagCommand, DagLinks, DagNodeId, Label, Notes, Owner, OwnerUpdate, PinId, PinRoot};
-use blockraft_node_core::keeper::{GcGuard, KeeperCatalog, KeeperError, KeeperReplica};
+use blockraft_node_core::keeper::{IncompletePinGcGuard, KeeperCatalog, PinKeeperError, PinKeeperReplica};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
+use blockraft_objects::{ErrorKind, MemoryObjectStore, ObjectError, ObjectStore};
 use blockraft_protocol::client::PinOptions;
 use futures::future::{join, join_all};
 use tokio::time::{self, timeout};
 
-use crate::gc::sweep::CollectError;
+use crate::gc::sweep::GcPageError;
 use crate::node::Node;
 use crate::pins::dag::PinError;
 use crate::pins::dag::tests::{block, file, is_there, leaf, root};
@@ -25,7 +25,7 @@ use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
-use crate::{BucketOpener, BucketOperation, ColdPolicy};
+use crate::{BucketOpener, BucketOperation, TieringPolicy};
 
 async fn put_json(node: &Node, text: String) -> DagNodeId {
     let block = Block::hash(HashCode::Sha2_256, text);
@@ -128,7 +128,7 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
     let alice = "alice".parse::<Owner>().expect("a name");
     node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.expect("set");
     large_pin_in(&node, &node.pin_set().of_owner(alice), Label::default()).await;
-    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
+    assert!(matches!(node.collect(None, 100).await, Err(GcPageError::Pinning)));
     let advice = node.gc_pause().await.expect("paused");
     assert!(advice.ends_with(&format!("blockraft pin rm --owner alice --nameless {}", cid(root()))), "{advice}");
     node.shutdown().await;
@@ -138,7 +138,7 @@ async fn the_advice_for_a_pause_selects_only_the_unnamed_pin_of_its_owner() {
 async fn a_large_pin_pauses_gc_by_name_until_it_lacks_only_absent_blocks() {
     let node = node_with_block().await;
     let pin = large_pin(&node, Label::new("site").expect("short")).await;
-    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Pinning)));
+    assert!(matches!(node.collect(None, 100).await, Err(GcPageError::Pinning)));
     let advice = node.gc_pause().await.expect("paused");
     assert!(advice.ends_with(&format!("pin {pin}: blockraft pin rm --name site {}", cid(root()))), "{advice}");
     assert!(matches!(node.pin_set().fill(pin).await, Err(PinError::Incomplete { .. })));
@@ -159,7 +159,7 @@ async fn a_small_change_of_the_mfs_stops_no_gc() {
 struct At(KeeperCatalog, u64);
 
 #[async_trait]
-impl KeeperReplica for At {
+impl PinKeeperReplica for At {
     fn rows(&self) -> &KeeperCatalog {
         &self.0
     }
@@ -172,15 +172,15 @@ impl KeeperReplica for At {
         work();
     }
 
-    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, KeeperError> {
-        Err(KeeperError::new("down"))
+    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, PinKeeperError> {
+        Err(PinKeeperError::new("down"))
     }
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
     let node = node_with_block().await;
-    let guard = GcGuard::default();
+    let guard = IncompletePinGcGuard::default();
     let pin = node.pin_set().submit_pin_request(pin_request(root())).await.expect("placed");
     let pause = async |seconds| {
         let replica = At(node.shared.reader.rows.clone(), seconds);
@@ -195,7 +195,7 @@ async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
 
 #[derive(Debug, Default)]
 struct Server {
-    objects: MemoryObjects,
+    objects: MemoryObjectStore,
     is_down: AtomicBool,
 }
 
@@ -211,7 +211,7 @@ impl BucketOpener for Server {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
-    let (node, server, mut policy) = (node_with_block().await, Arc::<Server>::default(), ColdPolicy::default());
+    let (node, server, mut policy) = (node_with_block().await, Arc::<Server>::default(), TieringPolicy::default());
     policy.beat = Duration::from_millis(1);
     node.set_cold_policy(policy);
     node.set_bucket_opener(server.clone());

@@ -1,6 +1,6 @@
 //! Pins of DAGs with a lost block.
 
-use blockraft_catalog::{DagNodeId, MissingDagNode, MissingPart, PinMode};
+use blockraft_catalog::{DagNodeId, MissingDagNode, MissingDagNodePart, PinMode};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
@@ -38,7 +38,7 @@ async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     let Err(PinError::Incomplete { missing, .. }) = pinned else { panic!("{pinned:?}") };
     assert!(matches!(
         missing[..],
-        [MissingDagNode { dag_node: DagNodeId { multihash, .. }, lack: MissingPart::Block }] if multihash == *lost.multihash()
+        [MissingDagNode { dag_node: DagNodeId { multihash, .. }, lack: MissingDagNodePart::Block }] if multihash == *lost.multihash()
     ));
     let replaced = pins.replace_pin_request(old, pin_request(root)).await;
     assert!(matches!(replaced, Err(PinRequestError::Pin(PinError::Incomplete { .. }))), "{replaced:?}");

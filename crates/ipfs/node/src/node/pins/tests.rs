@@ -1,10 +1,10 @@
 //! The block reads and log entries that a first pin needs for its links.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{DagNodeId, MissingDagNode, MissingPart};
+use blockraft_catalog::{DagNodeId, MissingDagNode, MissingDagNodePart};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::profile::{LeafFormat, UnixFsProfile};
 use blockraft_protocol::client::PinOptions;
 use tokio::time::Instant;
 
@@ -69,7 +69,7 @@ async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     let node = single_node(HOUR).await;
-    let profile = Profile { chunk_bytes: 4, leaves: LeafFormat::DagPb, ..Profile::default() };
+    let profile = UnixFsProfile { chunk_bytes: 4, leaves: LeafFormat::DagPb, ..UnixFsProfile::default() };
     let mut builder = FileBuilder::new(profile);
     let leaves = DAG_NODES_MAX as u32 + 100;
     let mut blocks = builder.push((0..leaves).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
@@ -92,7 +92,7 @@ async fn a_remembered_leaf_that_was_deleted_is_missing() {
     node.delete(leaf.multihash).await.expect("deleted");
     match node.pin_set().add(&cid(dag_node(Codec::DAG_CBOR, &parent)), &PinOptions::default()).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            assert_eq!(missing, [MissingDagNode { dag_node: leaf, lack: MissingPart::Block }]);
+            assert_eq!(missing, [MissingDagNode { dag_node: leaf, lack: MissingDagNodePart::Block }]);
         }
         other => panic!("{other:?}"),
     }

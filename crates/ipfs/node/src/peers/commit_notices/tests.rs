@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch, TimeoutNow};
+use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, ReplicationStreamEpoch, TimeoutNow};
 use blockraft_types::{ChainDigest, GroupId, LogIndex, Message, NodeId, Position, Term};
 use bytes::Bytes;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -53,7 +53,7 @@ fn heartbeat(round: u64, commit: u64) -> Message {
 fn append(commit: u64) -> Message {
     Message::AppendEntries(AppendEntries {
         term: Term(1),
-        stream: StreamEpoch(1),
+        stream: ReplicationStreamEpoch(1),
         prev: Position::ZERO,
         prev_chain: ChainDigest::from_bytes([0; 16]),
         heads: Vec::new(),

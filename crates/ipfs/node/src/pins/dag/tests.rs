@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Label, ListedPin, MissingDagNode, MissingPart, NewPin, Notes,
-    Outcome, PinId, PinMode, PinPhase, PinRoot, ReferenceChange, ReferenceTarget,
+    Command, DagCommand, DagLinks, DagNodeId, DagOutcome, Label, ListedPin, MissingDagNode, MissingDagNodePart, NewPin,
+    Notes, Outcome, PinId, PinMode, PinPhase, PinRoot, ReferenceChange, ReferenceTarget,
 };
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::profile::{LeafFormat, UnixFsProfile};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::dag::PinExtent;
 use blockraft_protocol::client::{PinOptions, PinOutcome, UnpinOptions};
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::PinError;
 use crate::gc::import::ImportError;
-use crate::gc::sweep::CollectError;
+use crate::gc::sweep::GcPageError;
 use crate::node::Node;
 use crate::pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 use crate::pins::options::extent_of;
@@ -102,13 +102,13 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
     node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     match pin(&node, root(), PinMode::Recursive).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            assert_eq!(missing, [MissingDagNode { dag_node: leaf(2), lack: MissingPart::Block }]);
+            assert_eq!(missing, [MissingDagNode { dag_node: leaf(2), lack: MissingDagNodePart::Block }]);
         }
         other => panic!("{other:?}"),
     }
     node.put(block(2)).await.expect("put");
     assert_eq!(pin(&node, root(), PinMode::Recursive).await.expect("pinned"), PinOutcome::Pinned);
-    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
+    assert!(matches!(node.collect(None, 100).await, Err(GcPageError::Held)));
     import.end().await.expect("ended");
 
     assert_eq!(node.delete(leaf(2).multihash).await.expect("answered").outcome, Outcome::HeldByPin);
@@ -126,7 +126,7 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
 
 /// A file of 40 chunks, as the `dag` module of `blockraft-files` builds it, with two levels of DAG nodes.
 pub(crate) fn file() -> (DagNodeId, Vec<Block>) {
-    let profile = Profile { chunk_bytes: 100, links_per_node: 8, ..Profile::default() };
+    let profile = UnixFsProfile { chunk_bytes: 100, links_per_node: 8, ..UnixFsProfile::default() };
     let mut builder = FileBuilder::new(profile);
     let bytes: Vec<u8> = (0..40_u8).flat_map(|chunk| [chunk; 100]).collect();
     let mut blocks = builder.push(bytes);
@@ -147,7 +147,7 @@ async fn a_node_reads_the_links_of_a_dag_to_be_pinned() {
     match attempt(&node, root, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
             let dag_node = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingPart::Block }]);
+            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingDagNodePart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -170,7 +170,7 @@ async fn a_node_reads_the_links_of_a_dag_to_be_pinned() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_large_dag_is_pinned_and_released_in_steps() {
     let node = single_node(HOUR).await;
-    let profile = Profile { chunk_bytes: 4, links_per_node: 1_000, ..Profile::default() };
+    let profile = UnixFsProfile { chunk_bytes: 4, links_per_node: 1_000, ..UnixFsProfile::default() };
     let mut builder = FileBuilder::new(profile);
     let mut blocks = builder.push((0..70_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
@@ -228,7 +228,7 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
     match node.advance_pin(opened.pin, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
             let dag_node = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingPart::Block }]);
+            assert_eq!(missing, [MissingDagNode { dag_node, lack: MissingDagNodePart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -248,7 +248,8 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
 #[tokio::test(crate = "virtual_time")]
 async fn few_steps_are_in_vain_while_links_are_read() {
     let node = single_node(HOUR).await;
-    let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: LeafFormat::DagPb, ..Profile::default() };
+    let profile =
+        UnixFsProfile { chunk_bytes: 4, links_per_node: 5_000, leaves: LeafFormat::DagPb, ..UnixFsProfile::default() };
     let mut builder = FileBuilder::new(profile);
     let mut blocks = builder.push((0..5_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
@@ -378,7 +379,7 @@ async fn an_import_that_lives_is_kept_beyond_its_lease_and_one_that_was_dropped_
     until(async || imports().len() == 1).await;
     assert!(imports().last_kept(&kept.id()).is_some_and(|at| kept.id().opened < at), "it was kept meanwhile");
     assert!(kept.is_kept());
-    assert!(matches!(node.collect(None, 100).await, Err(CollectError::Held)));
+    assert!(matches!(node.collect(None, 100).await, Err(GcPageError::Held)));
     kept.end().await.expect("it was open still");
     assert_eq!(node.collect(None, 100).await.expect("collected").blocks, 1);
     node.shutdown().await;

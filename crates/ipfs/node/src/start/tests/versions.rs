@@ -7,7 +7,7 @@ use blockraft_catalog::{AnyCommand, ClusterVersion, MemoryTable, Owner, OwnerUpd
 use blockraft_log::{LogReader, LogStore, MemoryDisk};
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
-use blockraft_transport::internal::{Hooked, Hooks};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
 use blockraft_transport::network::endpoint::Endpoint;
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId};
@@ -22,7 +22,7 @@ use crate::testing::virtual_time;
 #[derive(Debug)]
 struct Custom(Endpoint);
 
-impl Hooks for Custom {
+impl TransportHooks for Custom {
     fn inner(&self) -> &dyn Transport {
         &self.0
     }
@@ -48,7 +48,7 @@ impl Member {
         let log = store.reader();
         let parts = Parts {
             log: Box::new(store),
-            transport: Arc::new(Hooked(Custom(endpoint))),
+            transport: Arc::new(HookedTransport(Custom(endpoint))),
             blocks: Arc::new(MemoryStore::new()),
             table: Arc::new(MemoryTable::new()),
         };

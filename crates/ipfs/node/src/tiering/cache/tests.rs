@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
-use blockraft_catalog::tiering::{BlockTotals, ColdChange, ColdCommand, CommandPosition, PackRecord};
+use blockraft_catalog::tiering::{BlockTotals, CommandPosition, PackRecord, TieringChange, TieringCommand};
 use blockraft_catalog::{Catalog, DagCommand, Label, MemoryTable};
 use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
-use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
+use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, LogIndex, Position, Term};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::join_all;
@@ -118,14 +118,14 @@ fn packs() -> Vec<PackRecord> {
     let mut batch = BatchBuilder::new(BatchLimits::default());
     let length = PACK_BYTES as u32;
     let written = BlockTotals::default();
-    let reserve = ColdChange::Reserve { nonce: 0, length, written, seen: CommandPosition::ZERO, time: 0 };
-    let attach = [ColdChange::Propose(Label::default()), ColdChange::Attach(CommandPosition::of(LogIndex(1), 0))];
+    let reserve = TieringChange::Reserve { nonce: 0, length, written, seen: CommandPosition::ZERO, time: 0 };
+    let attach = [TieringChange::Propose(Label::default()), TieringChange::Attach(CommandPosition::of(LogIndex(1), 0))];
     for change in attach.into_iter().chain(vec![reserve; 4]) {
-        batch.push(DagCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
+        batch.push(DagCommand::Cold(TieringCommand { tier: 0, change })).unwrap();
     }
     let body = batch.finish();
     let position = Position { term: Term(1), index: LogIndex(1) };
-    let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
+    let head = EntryMetadata::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     let mut catalog = Catalog::open(MemoryTable::new(), GroupId(0), genesis).unwrap();
     catalog.apply(&[Entry { head, body }], |_| None).unwrap();
     catalog.reader().packs(CommandPosition::ZERO, 4).unwrap()

@@ -3,7 +3,7 @@ use core::time::Duration;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use blockraft_protocol::client::PutTimes;
+use blockraft_protocol::client::PutStageLatencies;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use tracing::Level;
@@ -15,12 +15,12 @@ fn each_stage_has_its_own_times_and_fits_the_wire() {
     let timer = PutTimer::default();
     timer.entry.add(Duration::from_millis(4), 1);
     timer.entry.add(Duration::MAX, 1);
-    let PutTimes { stages } = timer.times();
+    let PutStageLatencies { stages } = timer.times();
     let counted: Vec<(&str, u64)> = stages.iter().map(|stage| (stage.stage.as_str(), stage.times.count())).collect();
     let expected =
         [("put", 0), ("room", 0), ("copies", 0), ("entry", 2), ("block_write", 0), ("log_write", 0), ("hash", 0)];
     assert_eq!(counted, expected);
-    PutTimes { stages }.encode().unwrap();
+    PutStageLatencies { stages }.encode().unwrap();
 }
 
 #[test]

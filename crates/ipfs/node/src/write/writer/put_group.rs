@@ -15,16 +15,18 @@ use blockraft_node_core::member::write_machine::{
     CommandOutcome, CompletedWrite, LocalCopyState, WriteMachine, WriteStep,
 };
 use blockraft_types::RequestId;
-use blockraft_types::frames::node::NotProposed;
+use blockraft_types::frames::node::ProposalRejection;
 use futures::future::{BoxFuture, join, join_all};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{CommandWriter, LATE, OpenPut, PayloadHold, PutRequest, QueuedWrite, STOPPED, not_proposed, submission};
+use super::{
+    CommandWriter, LATE, OpenPut, PayloadRetentionGuard, PutRequest, QueuedWrite, STOPPED, not_proposed, submission,
+};
 use crate::read::reader::BlockReader;
 use crate::read_response::Written;
-use crate::write::rounds::RoundGuard;
+use crate::write::rounds::WriteRoundGuard;
 
 /// The maximum number of concurrent operations of one call. Small and large puts count separately.
 ///
@@ -200,7 +202,7 @@ impl CommandWriter {
     async fn replicate_group(
         &self,
         machines: &mut [(WriteMachine, WriteStep)],
-    ) -> (Option<Arc<RoundGuard>>, Option<PayloadHold<'_>>, Vec<OpenPut<'_>>) {
+    ) -> (Option<Arc<WriteRoundGuard>>, Option<PayloadRetentionGuard<'_>>, Vec<OpenPut<'_>>) {
         if !machines.iter().all(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             return (None, None, Vec::new());
         }
@@ -273,8 +275,8 @@ impl CommandWriter {
     ) -> Vec<CommandOutcome> {
         let permits = match timeout_at(deadline, self.commands.reserve_many(submissions.len())).await {
             Ok(Ok(permits)) => permits,
-            Ok(Err(_)) => return vec![not_proposed(NotProposed::Stopping); submissions.len()],
-            Err(_) => return vec![not_proposed(NotProposed::Overloaded); submissions.len()],
+            Ok(Err(_)) => return vec![not_proposed(ProposalRejection::Stopping); submissions.len()],
+            Err(_) => return vec![not_proposed(ProposalRejection::Overloaded); submissions.len()],
         };
         permits.zip(submissions).for_each(|(permit, submission)| permit.send(submission));
         let mut outcomes = Vec::with_capacity(awaited.len());

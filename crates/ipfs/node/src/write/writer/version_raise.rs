@@ -13,7 +13,7 @@ use blockraft_node_core::member::forwarding::BatchOutcome;
 use blockraft_node_core::member::write_batch::QueuedCommand;
 use blockraft_peers::RetrySafety;
 use blockraft_types::Role;
-use blockraft_types::frames::node::NotProposed;
+use blockraft_types::frames::node::ProposalRejection;
 use bytes::Bytes;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep};
@@ -54,12 +54,12 @@ pub(super) async fn raise_version<T>(
         let refusal = match proposer.commit(raise(limits), &[], RetrySafety::Safe, permit).await {
             BatchOutcome::Committed { .. } => return info!("all_members_upgraded"),
             // A leader of 0.7.0 raises the version only while all members are connected.
-            BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
+            BatchOutcome::NotProposed { reason: ProposalRejection::Invalid, leader } => {
                 if Instant::now() >= next_warning {
                     next_warning = Instant::now() + WARNING_PERIOD;
                     warn!(member = leader.map(|leader| leader.0), "upgrade_waits_for_member");
                 }
-                BatchOutcome::NotProposed { reason: NotProposed::Transferring, leader }
+                BatchOutcome::NotProposed { reason: ProposalRejection::Transferring, leader }
             }
             refusal @ BatchOutcome::NotProposed { .. } => refusal,
             // Regardless of the outcome of the version raise, the commands weren't sent.

@@ -3,14 +3,17 @@
 use blockraft_types::NodeId;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 
-use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
+use crate::client::bucket::{BucketOperation, BucketPhase, BucketStatus, BucketTraffic, MemberBucketStatus};
 use crate::client::bucket_result::BucketResult;
 
 fn status() -> BucketStatus {
     BucketStatus {
         phase: BucketPhase::Attached,
         folder: "/a".to_owned(),
-        members: vec![BucketMember::new(NodeId(7), true, None), BucketMember::new(NodeId(8), false, Some("b".into()))],
+        members: vec![
+            MemberBucketStatus::new(NodeId(7), true, None),
+            MemberBucketStatus::new(NodeId(8), false, Some("b".into())),
+        ],
         backlog_blocks: 11,
         backlog_bytes: 12,
         cold_blocks: 13,

@@ -1,18 +1,18 @@
 use blockraft_blocks::cid::INLINE_BYTES_MAX;
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, Sequence, SessionId, Term};
+use blockraft_types::{ImportId, LogIndex, Position, RequestSequencer, SessionId, SessionSequenceNumber, Term};
 
 use super::{DagRequest, DagResponse};
 use crate::client::dag::{
-    CollectPurpose, DagNodeId, DagOperation, DagResult, MISSING_MAX, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin,
-    PinExtent, PinId, REASON_BYTES_MAX,
+    DagNodeId, DagOperation, DagResult, GcRunMode, MISSING_MAX, NAMED_PINS_MAX, NamedPin, PINS_MAX, Pin, PinExtent,
+    PinId, REASON_BYTES_MAX,
 };
 use crate::client::open_import::IMPORTS_MAX;
 use crate::client::reference::{HISTORY_MAX, NAME_BYTES_MAX, REFERENCES_MAX};
 use crate::client::{
-    Consistency, DagChange, GiveUpReason, KeptVersions, ListedOwner, ListedReference, OpenImport, OwnerRemovalOutcome,
-    OwnerUpdate, PinOptions, PinRow, PinRows, PinSearch, PinTerms, Reference, ReferenceChange, ReferenceVersion,
-    Refusal, Request, Response, UnpinExtents, UnpinOptions,
+    Consistency, DagChange, GiveUpReason, ListedOwner, ListedReference, OpenImport, OwnerRemovalOutcome, OwnerUpdate,
+    PinOptions, PinOwnerAndLifetime, PinRow, PinRows, PinSearch, Reference, ReferenceChange, ReferenceVersion, Refusal,
+    Request, Response, UnpinExtentFilter, UnpinOptions, VersionRetention,
 };
 
 fn dag_node(seed: u16) -> DagNodeId {
@@ -43,7 +43,7 @@ fn requests_are_read_by_their_own_type_alone() {
     let operations = [
         DagOperation::KeepImport { import },
         DagOperation::Pins { after: Some(root.multihash) },
-        DagOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
+        DagOperation::Collect { after: None, limit: 9, purpose: GcRunMode::Preview },
         DagOperation::Reference { name: "site".to_owned(), consistency: Consistency::Confirmed },
         DagOperation::References {
             prefix: "s".to_owned(),
@@ -68,8 +68,8 @@ fn changes_in_a_session_are_written_as_ever() {
     let root = Cid::from_bytes(&[1, 0x55, 0, 0]).unwrap();
     let deletion = ReferenceChange { target: None, ..change("r") };
     let pin = PinOptions::default().named("n").with_meta("k", "v").exclusive();
-    let unpin = UnpinOptions::new(UnpinExtents::Both).named("n").exact_cid().if_pinned(root.clone());
-    let terms = PinTerms { owner: Some("o".into()), expires: Some(9), created: Some(8) };
+    let unpin = UnpinOptions::new(UnpinExtentFilter::Both).named("n").exact_cid().if_pinned(root.clone());
+    let terms = PinOwnerAndLifetime { owner: Some("o".into()), expires: Some(9), created: Some(8) };
     let update =
         OwnerUpdate { quota: Some(Some(9)), may_share: Some(false), grant: vec!["g".into()], revoke: vec!["r".into()] };
     let golden: [(DagChange, &[u8]); 13] = [
@@ -107,12 +107,13 @@ fn changes_in_a_session_are_written_as_ever() {
         ),
         (DagChange::RemoveOwner("o".into()), &[9, 1, b'o']),
         (
-            DagChange::SetExpiry(root, PinOptions::default(), PinTerms::default()),
+            DagChange::SetExpiry(root, PinOptions::default(), PinOwnerAndLifetime::default()),
             &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0],
         ),
         (DagChange::KeepVersions("r".into(), 3), &[11, 1, b'r', 3]),
     ];
-    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
+    let request_id =
+        RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(SessionSequenceNumber(9));
     for (change, bytes) in golden {
         let operation = DagOperation::InSession { turn: request_id, change: Box::new(change) };
         assert_eq!(postcard::to_vec(&operation).unwrap(), [&[17, 3, 0, 9, 1], bytes].concat());
@@ -172,7 +173,7 @@ fn results_about_owners_searches_and_versions_have_golden_bytes() {
         (DagResult::OwnerAbsent, &[25]),
         (DagResult::OwnPinsRemoved(removal), &[26, 1, 0, 1, 1, b'o']),
         (DagResult::PinRows(PinRows { pins: vec![row], next: Some("a".into()) }), page.as_slice()),
-        (DagResult::KeptVersions(KeptVersions { asked: 2, in_force: 3, is_site: true }), &[28, 2, 3, 1]),
+        (DagResult::KeptVersions(VersionRetention { asked: 2, in_force: 3, is_site: true }), &[28, 2, 3, 1]),
         (DagResult::ExpirySet { existed: true }, &[29, 1]),
     ] {
         assert_eq!(postcard::to_vec(&result).unwrap(), golden);
@@ -232,7 +233,8 @@ fn results_over_their_limits_are_not_written() {
 
 #[test]
 fn a_longer_name_than_a_reference_may_have_is_not_written() {
-    let request_id = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(Sequence(9));
+    let request_id =
+        RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).request_id(SessionSequenceNumber(9));
     let request = |name: &str| {
         let change = Box::new(DagChange::ChangeReference(change(name)));
         DagRequest { position: AT, operation: DagOperation::InSession { turn: request_id, change } }

@@ -6,7 +6,7 @@ use blockraft_types::NodeId;
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::{NodeHealth, StoreHealth};
 use crate::client::inspection::{InspectionRequest, InspectionResult, ScrubCursor, ScrubPage, SettingStatus};
-use crate::client::leadership::{LeaderTransfer, TransferRefusal};
+use crate::client::leadership::{LeaderTransfer, LeaderTransferRefusal};
 
 const HEALTH: NodeHealth = NodeHealth {
     store: StoreHealth::Full,
@@ -56,14 +56,14 @@ fn inspections_and_results_have_golden_bytes() {
         (InspectionResult::Time(Some(ClusterTime::new(7, 8))), &[12, 6, 1, 7, 8]),
         (InspectionResult::Leadership(Ok(LeaderTransfer::Changed(NodeId(7)))), &[12, 8, 0, 0, 7]),
         (InspectionResult::Leadership(Ok(LeaderTransfer::AlreadySo(NodeId(7)))), &[12, 8, 0, 1, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::NotLeader)), &[12, 8, 1, 0]),
-        (InspectionResult::Leadership(Err(TransferRefusal::NotAMember(NodeId(7)))), &[12, 8, 1, 1, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::NotAVoter(NodeId(7)))), &[12, 8, 1, 2, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::Down(NodeId(7)))), &[12, 8, 1, 3, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::DiskFull(NodeId(7)))), &[12, 8, 1, 4, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
-        (InspectionResult::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
-        (InspectionResult::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::NotLeader)), &[12, 8, 1, 0]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::NotAMember(NodeId(7)))), &[12, 8, 1, 1, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::NotAVoter(NodeId(7)))), &[12, 8, 1, 2, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::Down(NodeId(7)))), &[12, 8, 1, 3, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::DiskFull(NodeId(7)))), &[12, 8, 1, 4, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
+        (InspectionResult::Leadership(Err(LeaderTransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
         (InspectionResult::TrustsLoopback(true), &[12, 9, 1]),
         (InspectionResult::Setting(SettingStatus::InForce), &[12, 10, 0]),
         (InspectionResult::Setting(SettingStatus::Loading), &[12, 10, 1]),

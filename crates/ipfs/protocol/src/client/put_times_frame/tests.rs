@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use blockraft_types::Position;
 
-use super::{Histogram, PutTimes, PutTimesRequest, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
+use super::{Histogram, PutStageDurations, PutStageLatencies, PutTimesRequest, STAGE_BYTES_MAX, STAGES_MAX};
 use crate::client::{GiveUpReason, Operation, Refusal, Request, Response};
 
 fn histogram(times: impl IntoIterator<Item = Duration>) -> Histogram {
@@ -49,20 +49,21 @@ fn request_and_result_are_read_by_their_own_types_alone() {
     let (head, tail) = status.encode().unwrap().into_parts();
     PutTimesRequest::decode_parts(head, tail).unwrap_err();
 
-    let stage = StageTimes { stage: "entry".to_owned(), times: histogram([Duration::from_millis(3)]) };
-    let times = PutTimes { stages: vec![stage] };
+    let stage = PutStageDurations { stage: "entry".to_owned(), times: histogram([Duration::from_millis(3)]) };
+    let times = PutStageLatencies { stages: vec![stage] };
     let (head, tail) = times.encode().unwrap().into_parts();
-    assert_eq!(PutTimes::decode_parts(head.clone(), tail.clone()).unwrap(), times);
+    assert_eq!(PutStageLatencies::decode_parts(head.clone(), tail.clone()).unwrap(), times);
     Response::decode_parts(head, tail).unwrap_err();
     let refused = Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed });
     let (head, tail) = refused.encode().unwrap().into_parts();
-    PutTimes::decode_parts(head, tail).unwrap_err();
+    PutStageLatencies::decode_parts(head, tail).unwrap_err();
 }
 
 #[test]
 fn a_result_has_its_bounds() {
-    let stage = |bytes, steps| StageTimes { stage: "x".repeat(bytes), times: Histogram { counts: vec![1; steps] } };
-    let result = |stages| PutTimes { stages }.encode();
+    let stage =
+        |bytes, steps| PutStageDurations { stage: "x".repeat(bytes), times: Histogram { counts: vec![1; steps] } };
+    let result = |stages| PutStageLatencies { stages }.encode();
     assert!(result(vec![stage(STAGE_BYTES_MAX, Histogram::STEPS); STAGES_MAX]).is_ok());
     assert!(result(vec![stage(1, 1); STAGES_MAX + 1]).is_err());
     assert!(result(vec![stage(STAGE_BYTES_MAX + 1, 1)]).is_err());

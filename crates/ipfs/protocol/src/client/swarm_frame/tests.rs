@@ -5,7 +5,7 @@ use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
 use crate::client::dag::{PinId, PinProgress};
-use crate::client::owner::PinTerms;
+use crate::client::owner::PinOwnerAndLifetime;
 use crate::client::pin_options::PinOptions;
 use crate::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmFailureKind, SwarmOperation,
@@ -49,7 +49,7 @@ fn requests_have_golden_bytes() {
                 root: root(),
                 options: PinOptions::default(),
                 origins: vec!["o".into()],
-                terms: PinTerms { owner: Some("a".into()), expires: Some(9), created: None },
+                terms: PinOwnerAndLifetime { owner: Some("a".into()), expires: Some(9), created: None },
             },
             &[10, 4, 1, 0x55, 0, 0, 1, 0, 0, 0, 0, 1, 1, b'o', 1, 1, b'a', 1, 9, 0],
         ),

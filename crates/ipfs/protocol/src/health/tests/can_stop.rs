@@ -7,12 +7,12 @@ use crate::client::StoreHealth;
 use crate::health::tests::cluster::{
     LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop,
 };
-use crate::health::{ClusterObservations, HealthVerdict, StopVerdict, can_stop};
+use crate::health::{CanStopDecision, ClusterObservations, HealthVerdict, can_stop};
 
 type Fault = fn(&mut ClusterObservations, usize);
 
 /// The verdict while the last member has a fault.
-fn verdict(kinds: &[MemberKind], fault: Fault) -> StopVerdict {
+fn verdict(kinds: &[MemberKind], fault: Fault) -> CanStopDecision {
     let mut seen = cluster(kinds);
     fault(&mut seen, kinds.len());
     can_stop(&seen, NodeId(1), LAST.index)
@@ -43,18 +43,18 @@ fn a_fault_forbids_the_stop_if_a_majority_needs_the_faulty_member() {
         ] {
             let said = format!("{:?}", verdict(kinds, fault));
             assert!(said.contains(reason), "{kinds:?}, {reason}: {said}");
-            assert_eq!(verdict(kinds, |_, _| {}), StopVerdict::Yes);
+            assert_eq!(verdict(kinds, |_, _| {}), CanStopDecision::Yes);
         }
-        assert_eq!(verdict(&[Voter; 5], fault), StopVerdict::Yes);
+        assert_eq!(verdict(&[Voter; 5], fault), CanStopDecision::Yes);
     }
 }
 
 #[test]
 fn the_others_must_be_enough_and_connected() {
-    assert_eq!(verdict(&[Voter; 3], |it, node| report(it, node).health = None), StopVerdict::Yes);
-    assert_eq!(verdict(&[Voter; 3], |it, node| set_clock(it, node, 0, 0)), StopVerdict::Yes);
-    assert_eq!(verdict(&[Voter, Voter, Learner], |_, _| {}), StopVerdict::TooFewVoters);
-    assert_eq!(can_stop(&cluster(&[Voter; 3]), NodeId(9), LAST.index), StopVerdict::NoMember);
+    assert_eq!(verdict(&[Voter; 3], |it, node| report(it, node).health = None), CanStopDecision::Yes);
+    assert_eq!(verdict(&[Voter; 3], |it, node| set_clock(it, node, 0, 0)), CanStopDecision::Yes);
+    assert_eq!(verdict(&[Voter, Voter, Learner], |_, _| {}), CanStopDecision::TooFewVoters);
+    assert_eq!(can_stop(&cluster(&[Voter; 3]), NodeId(9), LAST.index), CanStopDecision::NoMember);
     let apart = verdict(&[Voter; 3], |it, _| disconnect(it, 2, 3));
     assert!(format!("{apart:?}").contains("reach each other"), "{apart:?}");
 }
@@ -62,7 +62,7 @@ fn the_others_must_be_enough_and_connected() {
 /// The members that may stop.
 fn allowed(seen: &ClusterObservations) -> Vec<u64> {
     let nodes = seen.members.iter().map(|member| member.node);
-    nodes.filter(|node| can_stop(seen, *node, LAST.index) == StopVerdict::Yes).map(|node| node.0).collect()
+    nodes.filter(|node| can_stop(seen, *node, LAST.index) == CanStopDecision::Yes).map(|node| node.0).collect()
 }
 
 #[test]

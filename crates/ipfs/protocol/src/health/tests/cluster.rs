@@ -2,17 +2,17 @@
 
 use core::time::Duration;
 
-use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
+use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostLogTail, NodeId, Position, Role, Term};
 
 use crate::client::{
-    BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
+    BucketStatus, Connection, GroupStatus, MemberBucketStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };
-use crate::health::{ClockOffset, ClusterObservations, NoReport, NodeObservation};
+use crate::health::{ClockOffset, ClusterObservations, MissingReportReason, NodeObservation};
 
 pub(super) const LAST: Position = Position { term: Term(5), index: LogIndex(30) };
 
-pub(super) const LOST_TAIL: Option<LostTail> = Some(LostTail { term: Term(5), index: LogIndex(31) });
+pub(super) const LOST_TAIL: Option<LostLogTail> = Some(LostLogTail { term: Term(5), index: LogIndex(31) });
 
 /// A healthy cluster with members 1, 2, …, which node 1 leads.
 pub(super) fn cluster(kinds: &[MemberKind]) -> ClusterObservations {
@@ -73,7 +73,7 @@ pub(super) fn health(seen: &mut ClusterObservations, node: usize) -> &mut NodeHe
 }
 
 /// The observer gets no report, and the other members lose their connections to the node.
-pub(super) fn lose(seen: &mut ClusterObservations, node: usize, why: NoReport) {
+pub(super) fn lose(seen: &mut ClusterObservations, node: usize, why: MissingReportReason) {
     hide(seen, node, why);
     for report in seen.members.iter_mut().filter_map(|it| it.report.as_mut().ok()) {
         report.status.groups[0].members[node - 1].connection = Connection::Down;
@@ -81,12 +81,12 @@ pub(super) fn lose(seen: &mut ClusterObservations, node: usize, why: NoReport) {
 }
 
 /// Only the observer gets no report.
-pub(super) fn hide(seen: &mut ClusterObservations, node: usize, why: NoReport) {
+pub(super) fn hide(seen: &mut ClusterObservations, node: usize, why: MissingReportReason) {
     seen.members[node - 1] = NodeObservation::new(NodeId(node as u64), Err(why));
 }
 
 pub(super) fn stop(seen: &mut ClusterObservations, node: usize) {
-    lose(seen, node, NoReport::Unreachable(None));
+    lose(seen, node, MissingReportReason::Unreachable(None));
 }
 
 pub(super) fn disconnect(seen: &mut ClusterObservations, one: usize, other: usize) {
@@ -111,7 +111,7 @@ pub(super) fn set_clock(seen: &mut ClusterObservations, node: usize, clock: u64,
 /// Gives all members a bucket, which fails for node 2 with `failure`.
 pub(super) fn attach(seen: &mut ClusterObservations, failure: Option<&str>, change: fn(&mut BucketStatus)) {
     let mut bucket = BucketStatus::default();
-    let member = |node| BucketMember::new(node, true, failure.filter(|_| node == NodeId(2)).map(str::to_owned));
+    let member = |node| MemberBucketStatus::new(node, true, failure.filter(|_| node == NodeId(2)).map(str::to_owned));
     bucket.members = seen.members.iter().map(|it| member(it.node)).collect();
     change(&mut bucket);
     (1..=seen.members.len()).for_each(|node| report(seen, node).bucket = Some(bucket.clone()));

@@ -3,19 +3,19 @@
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::client::MemberKind::Voter;
-use crate::client::{KeyReport, MissingKey};
-use crate::health::RemovalVerdict::{LastCopy, Safe, Undecided};
+use crate::client::{IpnsKeyReport, MissingKey};
+use crate::health::MemberRemovalDecision::{LastCopy, Safe, Undecided};
 use crate::health::tests::cluster::{LAST, cluster, group, health, report, stop};
-use crate::health::{ClusterObservations, RemovalVerdict, can_remove};
+use crate::health::{ClusterObservations, MemberRemovalDecision, can_remove};
 
-fn verdict(seen: &ClusterObservations) -> RemovalVerdict {
+fn verdict(seen: &ClusterObservations) -> MemberRemovalDecision {
     can_remove(seen, &[NodeId(3)].into(), LAST.index)
 }
 
 fn without_swarms() -> ClusterObservations {
     let mut seen = cluster(&[Voter; 3]);
     for node in 1..=3 {
-        report(&mut seen, node).keys = Some(KeyReport::NoSwarm);
+        report(&mut seen, node).keys = Some(IpnsKeyReport::NoSwarm);
     }
     seen
 }
@@ -61,32 +61,32 @@ fn members_that_still_search_for_missing_blocks_decide_nothing() {
 
 #[test]
 fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
-    let lacks = || Some(KeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
+    let lacks = || Some(IpnsKeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
     let refusal = LastCopy("node 3 may have the last copy of the key of the IPNS name k51".to_owned());
     let mut seen = without_swarms();
     report(&mut seen, 1).keys = lacks();
     report(&mut seen, 2).keys = lacks();
-    report(&mut seen, 3).keys = Some(KeyReport::Lacks(Vec::new()));
+    report(&mut seen, 3).keys = Some(IpnsKeyReport::Lacks(Vec::new()));
     assert_eq!(verdict(&seen), refusal);
     report(&mut seen, 3).keys = lacks();
     assert_eq!(verdict(&seen), Safe);
     stop(&mut seen, 3);
     assert_eq!(verdict(&seen), refusal);
-    report(&mut seen, 2).keys = Some(KeyReport::Lacks(Vec::new()));
+    report(&mut seen, 2).keys = Some(IpnsKeyReport::Lacks(Vec::new()));
     assert_eq!(verdict(&seen), Safe);
 }
 
 #[test]
 fn a_member_without_a_key_report_is_not_trusted_to_have_a_key() {
-    let lacks = || Some(KeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
-    let has_all = || Some(KeyReport::Lacks(Vec::new()));
+    let lacks = || Some(IpnsKeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
+    let has_all = || Some(IpnsKeyReport::Lacks(Vec::new()));
     for (reports, expected) in [
         ([None, None, has_all()], Undecided),
         ([None, lacks(), has_all()], Undecided),
         ([None, lacks(), None], Undecided),
         ([None, has_all(), has_all()], Safe),
         ([None, lacks(), lacks()], Safe),
-        ([None, Some(KeyReport::NoSwarm), Some(KeyReport::NoSwarm)], Safe),
+        ([None, Some(IpnsKeyReport::NoSwarm), Some(IpnsKeyReport::NoSwarm)], Safe),
     ] {
         let mut seen = without_swarms();
         for (node, keys) in (1..).zip(&reports) {

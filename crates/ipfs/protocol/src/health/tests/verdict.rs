@@ -5,7 +5,7 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::client::MemberKind::{self, Joining, Learner, Leaving, Voter};
 use crate::client::{CatalogAlarm, CatalogAudit, StoreHealth};
 use crate::health::HealthState::{self, Degraded, Healthy, NoQuorum};
-use crate::health::NextStep::{
+use crate::health::RecommendedAction::{
     self, AddLostContent, Admit, AdoptBucket, AwaitElection, AwaitHealth, CheckAgain, CheckDisk, CheckLog,
     CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,
     StartCluster, StartVoters, StopRemoved, UseSuccessor,
@@ -13,7 +13,7 @@ use crate::health::NextStep::{
 use crate::health::tests::cluster::{
     LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
 };
-use crate::health::{ClusterObservations, HealthVerdict, NoReport};
+use crate::health::{ClusterObservations, HealthVerdict, MissingReportReason};
 
 type Fault = fn(&mut ClusterObservations);
 
@@ -29,13 +29,13 @@ fn nodes<const COUNT: usize>(ids: [u64; COUNT]) -> Vec<NodeId> {
     ids.map(NodeId).to_vec()
 }
 
-fn stop_removed(by: Option<NodeId>) -> NextStep {
+fn stop_removed(by: Option<NodeId>) -> RecommendedAction {
     StopRemoved { nodes: nodes([2, 3]), by }
 }
 
 /// Each row has a fault of three voters, the tolerated failures, the start of the summary and the step.
 #[track_caller]
-fn assert_rows(state: HealthState, rows: &[(Fault, u64, &str, NextStep)]) {
+fn assert_rows(state: HealthState, rows: &[(Fault, u64, &str, RecommendedAction)]) {
     for (fault, tolerates, summary, step) in rows {
         let verdict = verdict(&[Voter; 3], fault);
         assert_eq!((verdict.state, verdict.tolerates), (state, *tolerates), "{summary}: {verdict}");
@@ -66,8 +66,8 @@ fn a_member_with_a_problem_is_not_relied_on() {
         Degraded,
         &[
             (|it| stop(it, 3), 0, "node 3 does not respond", start(false)),
-            (|it| hide(it, 3, NoReport::Unreachable(None)), 0, "node 3 does not respond", start(true)),
-            (|it| lose(it, 3, NoReport::NotAdmitted), 0, "node 3 runs on an empty", admit),
+            (|it| hide(it, 3, MissingReportReason::Unreachable(None)), 0, "node 3 does not respond", start(true)),
+            (|it| lose(it, 3, MissingReportReason::NotAdmitted), 0, "node 3 runs on an empty", admit),
             (cut_off, 0, "node 3 is not connected to node 1 and node 2 (no route)", Connect(THIRD, nodes([1, 2]))),
             (|it| disconnect(it, 2, 3), 0, "node 2 is not connected to node 3", Connect(NodeId(2), nodes([3]))),
             (|it| set_leader(it, 3, 5, None), 0, "node 3 does not follow", ConnectToLeader(THIRD)),
@@ -142,7 +142,7 @@ fn waiting_for_health_is_no_step_while_an_adoption_is_due() {
 fn without_a_quorum_the_step_needs_none() {
     let down_and_empty: Fault = |it| {
         stop(it, 2);
-        lose(it, 3, NoReport::NotAdmitted);
+        lose(it, 3, MissingReportReason::NotAdmitted);
     };
     let down_and_lost_tail: Fault = |it| {
         stop(it, 1);
@@ -155,7 +155,7 @@ fn without_a_quorum_the_step_needs_none() {
     };
     let old_members_view: Fault = |it| {
         recover(it, true);
-        hide(it, 1, NoReport::Unreachable(None));
+        hide(it, 1, MissingReportReason::Unreachable(None));
     };
     assert_rows(
         NoQuorum,
@@ -163,7 +163,7 @@ fn without_a_quorum_the_step_needs_none() {
             (|it| (1..=3).for_each(|node| stop(it, node)), 0, "no member responds", StartCluster),
             (|it| (2..=3).for_each(|node| stop(it, node)), 0, "too few voters", StartVoters(nodes([2, 3]))),
             (
-                |it| (2..=3).for_each(|node| lose(it, node, NoReport::NotAdmitted)),
+                |it| (2..=3).for_each(|node| lose(it, node, MissingReportReason::NotAdmitted)),
                 0,
                 "too few",
                 RestoreVolumes(nodes([2, 3])),
@@ -229,9 +229,9 @@ fn a_stale_leader_is_no_quorum_and_a_partial_view_is_no_outage() {
     assert_eq!(state(|it| stop(it, 1)), NoQuorum);
 
     let mut seen = cluster(&[Voter; 3]);
-    hide(&mut seen, 1, NoReport::Unreachable(None));
+    hide(&mut seen, 1, MissingReportReason::Unreachable(None));
     assert!(!seen.needs_read());
-    hide(&mut seen, 3, NoReport::Unreachable(None));
+    hide(&mut seen, 3, MissingReportReason::Unreachable(None));
     assert_eq!((seen.needs_read(), HealthVerdict::of(&seen).state), (true, Degraded));
     seen.has_read_failed = true;
     assert_eq!(HealthVerdict::of(&seen).state, NoQuorum);
@@ -271,13 +271,13 @@ fn an_undone_recovery_is_never_started_or_preferred() {
         });
         verdict.step().cloned()
     };
-    let replace = Some(NextStep::ReplaceDisk { node: first, address: Some("db-1:4001".to_owned()) });
+    let replace = Some(RecommendedAction::ReplaceDisk { node: first, address: Some("db-1:4001".to_owned()) });
     assert_eq!(step(|_| {}), replace);
-    assert_eq!(step(|it| hide(it, 1, NoReport::Unreachable(None))), replace);
+    assert_eq!(step(|it| hide(it, 1, MissingReportReason::Unreachable(None))), replace);
     // The usual step would offer a restart with the old volume.
-    assert_eq!(step(|it| hide(it, 1, NoReport::NotAdmitted)), replace);
+    assert_eq!(step(|it| hide(it, 1, MissingReportReason::NotAdmitted)), replace);
     let fenced: Fault = |it| report(it, 3).superseded_by = Some(NodeId(1));
-    assert_eq!(step(fenced), Some(NextStep::LiftFences { nodes: nodes([3]), by: first }));
+    assert_eq!(step(fenced), Some(RecommendedAction::LiftFences { nodes: nodes([3]), by: first }));
     let replaced: Fault = |it| {
         for node in [2, 3] {
             group(it, node).members.remove(0);
@@ -293,7 +293,7 @@ fn a_node_that_has_fenced_itself_is_told_to_rejoin_the_original_cluster() {
         recover(it, false);
         report(it, 1).superseded_by = Some(NodeId(2));
     };
-    let rejoin = NextStep::Rejoin { nodes: nodes([1]), by: NodeId(2) };
+    let rejoin = RecommendedAction::Rejoin { nodes: nodes([1]), by: NodeId(2) };
     let alone = verdict(&[Voter; 3], |it| {
         split(it);
         it.members.truncate(1);

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 
-use blockraft_raft::internal::Tasks;
+use blockraft_raft::internal::ScopedTasks;
 use blockraft_raft::{ErrorKind, MemoryStorage, RaftConfig, RaftNode};
-use blockraft_transport::{Faults, Network, Transport};
+use blockraft_transport::{Network, Transport, TransportFaultRates};
 use blockraft_types::NodeId;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -33,7 +33,7 @@ pub(crate) enum Sabotage {
 }
 
 pub(crate) struct RunState {
-    pub(crate) tasks: Tasks,
+    pub(crate) tasks: ScopedTasks,
     pub(crate) sabotage: Option<Sabotage>,
     pub(crate) members: Mutex<BTreeMap<MemberName, Member>>,
     processes: Mutex<BTreeMap<HostId, Process>>,
@@ -81,7 +81,7 @@ impl RunState {
     pub(crate) fn new(
         seed: u64,
         sabotage: Option<Sabotage>,
-        tasks: Tasks,
+        tasks: ScopedTasks,
         failures: mpsc::UnboundedSender<String>,
     ) -> Self {
         let mut rng = StdRng::seed_from_u64(seed);
@@ -126,7 +126,7 @@ impl RunState {
             }
             drop(host);
             let rate = |limit| (self.draw(0..2) * self.draw(0..limit)) as u16;
-            line.faulty.set_faults(Faults {
+            line.faulty.set_faults(TransportFaultRates {
                 frames_dropped_per_mille: rate(40),
                 frames_duplicated_per_mille: rate(60),
                 frames_delayed_per_mille: rate(60),
@@ -134,7 +134,7 @@ impl RunState {
                 bulks_lost_per_mille: rate(100),
             });
             if crashed.run_until_cancelled(self.until_faults_end()).await.is_some() {
-                line.faulty.set_faults(Faults::default());
+                line.faulty.set_faults(TransportFaultRates::default());
                 line.faulty.release();
                 crashed.cancelled().await;
             }

@@ -3,13 +3,13 @@
 use blockraft_test_inputs::check_parser;
 
 use super::{HEADER, SENDER, pair, take};
-use crate::parts::{HEADER_BYTES, PartHeader, PartKind};
+use crate::parts::{HEADER_BYTES, MessagePartHeader, MessagePartKind};
 
 #[tokio::test(start_paused = true)]
 async fn mutated_parts_complete_only_a_frame_of_the_announced_length() {
     let [_sender, receiver] = pair();
-    let last = PartHeader { offset: 1, ..HEADER };
-    let receipt = PartHeader { kind: PartKind::Receipt, ..HEADER };
+    let last = MessagePartHeader { offset: 1, ..HEADER };
+    let receipt = MessagePartHeader { kind: MessagePartKind::Receipt, ..HEADER };
     check_parser(&[last.encode(b"bc"), HEADER.encode(b"abc"), receipt.encode(b"")], |part| {
         take(&receiver, SENDER, &HEADER.encode(b"a")).unwrap();
         let Some(arrival) = take(&receiver, SENDER, part) else { return false };

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cid::Cid;
 
 use crate::backend::BlockEffect;
-use crate::state::dry_run::DryRun;
+use crate::state::dry_run::DryRunState;
 use crate::state::transaction::ErasedBlocks;
 use crate::{ByMultihash, CidBlocks, CidCommand, cid_of};
 
@@ -47,7 +47,7 @@ pub(crate) fn holds_and_deletes_reply_as_in_the_real_run() {
                 _ => blocks.0.tracker.write().record_holds().unwrap(),
             }
         }
-        let predicted = replies(&DryRun::over(&blocks), seed + 1_000);
+        let predicted = replies(&DryRunState::over(&blocks), seed + 1_000);
         assert_eq!(predicted, replies(&blocks, seed + 1_000), "seed {seed}");
     }
 }

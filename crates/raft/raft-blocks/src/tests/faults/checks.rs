@@ -8,7 +8,7 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use crate::cid_blocks::{CidBackend, key};
-use crate::replica::Replica;
+use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::tests::faults::clients::Known;
 use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
@@ -17,7 +17,7 @@ use crate::tests::store::{Cids, RAW, Store, cid, data};
 
 /// The parts of a member's process that can have a copy of a block.
 pub(super) struct Process {
-    pub(super) replica: Arc<Replica<CidBackend<Store>>>,
+    pub(super) replica: Arc<BlockStoreReplica<CidBackend<Store>>>,
     pub(super) store: Store,
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use blockraft_raft::internal::StorageWork;
+use blockraft_raft::internal::StorageWorkKind;
 use blockraft_raft::{Builder, Error, ErrorKind, NodeId};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
@@ -140,7 +140,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
         let has_slow_writes = Arc::clone(self.slow_writes.entry(id).or_default());
         let has_slow_work = self.has_slow_work;
         self.group.storages.entry(id).or_default().delay_work(move |work| {
-            let is_slow_write = matches!(work, StorageWork::Store) && has_slow_writes.load(Ordering::Relaxed);
+            let is_slow_write = matches!(work, StorageWorkKind::Store) && has_slow_writes.load(Ordering::Relaxed);
             let limit = if is_slow_write { Some(SLOW_WRITE_MAX) } else { has_slow_work.then_some(20) };
             let delay = limit.map(|limit| pass(rng.lock().random_range(0..limit)));
             OptionFuture::from(delay).map(drop)
@@ -311,7 +311,9 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
             Fault::PowerCutInFlush => {
                 // The failed call stands for the moment of the power cut: nothing after it takes effect.
                 let step =
-                    *[None, Some(memory::Fault::Write), Some(memory::Fault::Flush)].choose(&mut self.rng).unwrap();
+                    *[None, Some(memory::FailingTableOperation::Write), Some(memory::FailingTableOperation::Flush)]
+                        .choose(&mut self.rng)
+                        .unwrap();
                 match self.group.table(id).zip(step) {
                     Some((table, step)) => table.inject(step),
                     None => self.group.store(id).fail(Some("flush")),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, WriteError};
-use blockraft_table::{KeyRange, MemoryTable, Table, TableSpace, View, WriteBatch};
+use blockraft_table::{KeyRange, MemoryTable, Table, TableDiskSpace, View, WriteBatch};
 use parking_lot::Mutex;
 
 /// The number of rows at which the volume is nearly full, if there is one. Clones are handles of the same volume.
@@ -29,10 +29,10 @@ impl Table for OnVolume {
         self.0.write(batch)
     }
 
-    fn space(&self) -> Option<TableSpace> {
+    fn space(&self) -> Option<TableDiskSpace> {
         let rows_max = *self.1.0.lock();
         let free_mib = rows_max.map_or(200, |max| (HEADROOM_MIB + max).saturating_sub(rows(&self.0)).max(8));
-        let mut space = TableSpace::default();
+        let mut space = TableDiskSpace::default();
         space.volume_bytes = 256 << 20;
         space.free_bytes = free_mib << 20;
         space.page_bytes = 16 << 20;

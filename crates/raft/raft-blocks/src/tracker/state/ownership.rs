@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_raft::Attachment;
+use blockraft_raft::StoreAttachment;
 use serde::{Deserialize, Serialize};
 
 /// The record about the store that is saved in the member's directory. Later releases may append fields.
@@ -40,7 +40,7 @@ impl OwnershipRecord {
     }
 
     /// The label for the next claim.
-    pub(crate) fn next_label(&self, member: &Attachment) -> String {
+    pub(crate) fn next_label(&self, member: &StoreAttachment) -> String {
         let mark = if member.takes_over_store { TAKEN_OVER } else { "" };
         format!("{LABEL_START}{} member {} claim {}{mark}", member.group, member.member, self.claims + 1)
     }
@@ -72,13 +72,13 @@ pub(crate) fn is_taken_over(label: &str) -> bool {
 pub(crate) struct StoreOwnership {
     /// The record as it is saved in the member's directory.
     pub(crate) record: OwnershipRecord,
-    pub(crate) verdict: OwnershipVerdict,
+    pub(crate) verdict: StoreOwnershipVerdict,
     /// Whether a connected voter has a recognised store.
     pub(crate) has_recognised_peer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum OwnershipVerdict {
+pub(crate) enum StoreOwnershipVerdict {
     /// The store is the member's own. This is also the verdict without a member, and if the saved states contain the
     /// blocks.
     #[default]
@@ -92,15 +92,15 @@ pub(crate) enum OwnershipVerdict {
 
 impl StoreOwnership {
     pub(crate) const fn is_recognised(&self) -> bool {
-        matches!(self.verdict, OwnershipVerdict::Recognised)
+        matches!(self.verdict, StoreOwnershipVerdict::Recognised)
     }
 
     pub(crate) fn is_undecided(&self) -> bool {
-        self.verdict == OwnershipVerdict::Undecided
+        self.verdict == StoreOwnershipVerdict::Undecided
     }
 
     pub(crate) fn is_unrecognised(&self) -> bool {
-        self.verdict == OwnershipVerdict::Unrecognised
+        self.verdict == StoreOwnershipVerdict::Unrecognised
     }
 
     /// Whether the store may have copies torn by a power cut. A volume that is mounted again has missed the replayed

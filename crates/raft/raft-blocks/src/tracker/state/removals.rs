@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::key::Key;
 
-pub(crate) struct Removals {
+pub(crate) struct PendingBlockRemovals {
     /// Deleted since the last save began.
     pub(crate) unsaved: BoundedMultihashSet,
     /// Deleted before the running save began.
@@ -53,7 +53,7 @@ impl BoundedMultihashSet {
     }
 }
 
-impl Removals {
+impl PendingBlockRemovals {
     pub(crate) fn new() -> Self {
         Self {
             unsaved: BoundedMultihashSet::default(),

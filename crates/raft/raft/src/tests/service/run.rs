@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_driver::RaftConfig;
-use blockraft_transport::internal::{Hooked, Hooks};
-use blockraft_transport::{Binding, PathStatus, PeerStatus, SendError, Transport, TransportOpener};
+use blockraft_transport::internal::{HookedTransport, TransportHooks};
+use blockraft_transport::{Binding, NetworkPathStatus, PeerStatus, SendError, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::error::ErrorKind;
-use crate::storage::delays::StorageWork;
+use crate::storage::delays::StorageWorkKind;
 use crate::tests::group::{Group, soon, until};
 use crate::tests::list::Command;
 use crate::tests::service::workload::{Load, Member, TASK_PERIOD, Workload, pick};
@@ -84,7 +84,7 @@ async fn start(workload: &Workload) -> Group {
         let blocked_until = Arc::new(Mutex::new(Instant::now()));
         let blocked = Arc::clone(&blocked_until);
         group.storages.entry(id).or_default().delay_work(move |work| {
-            let commands = if let StorageWork::Apply(commands) = work { commands } else { 0 };
+            let commands = if let StorageWorkKind::Apply(commands) = work { commands } else { 0 };
             sleep_until(Instant::now().max(*blocked.lock()) + seconds(fixed + per_command * commands as f64))
         });
         let network = group.network.clone();
@@ -170,7 +170,7 @@ struct Delayed {
     under_way: mpsc::UnboundedSender<(Instant, NodeId, Bytes)>,
 }
 
-fn delayed(inner: Arc<dyn Transport>, delay: Duration) -> Arc<Hooked<Delayed>> {
+fn delayed(inner: Arc<dyn Transport>, delay: Duration) -> Arc<HookedTransport<Delayed>> {
     let (under_way, mut frames) = mpsc::unbounded_channel();
     let sender = Arc::clone(&inner);
     tokio::spawn(async move {
@@ -179,10 +179,10 @@ fn delayed(inner: Arc<dyn Transport>, delay: Duration) -> Arc<Hooked<Delayed>> {
             let _lost = sender.send(to, frame);
         }
     });
-    Arc::new(Hooked(Delayed { inner, delay, under_way }))
+    Arc::new(HookedTransport(Delayed { inner, delay, under_way }))
 }
 
-impl Hooks for Delayed {
+impl TransportHooks for Delayed {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }
@@ -195,7 +195,7 @@ impl Hooks for Delayed {
     /// Like QUIC, it measures the round trip.
     fn peers(&self) -> Vec<PeerStatus> {
         let mut peers = self.inner.peers();
-        let path = PathStatus { round_trip: 2 * self.delay, mtu_bytes: 1_200 };
+        let path = NetworkPathStatus { round_trip: 2 * self.delay, mtu_bytes: 1_200 };
         peers.iter_mut().for_each(|peer| peer.path = peer.connected.map(|_| path));
         peers
     }

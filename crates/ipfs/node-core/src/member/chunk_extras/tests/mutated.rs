@@ -5,15 +5,16 @@ use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 
 use super::record;
-use crate::member::chunk_extras::ChunkExtras;
+use crate::member::chunk_extras::SnapshotChunkExtras;
 
 #[test]
 fn mutated_chunk_extras_round_trip() {
     let clients = Bytes::from(Clients::default().encode());
-    let extras = ChunkExtras { clients: clients.clone(), records: vec![record(b"t", b"\x01"), record(b"pname", b"")] };
+    let extras =
+        SnapshotChunkExtras { clients: clients.clone(), records: vec![record(b"t", b"\x01"), record(b"pname", b"")] };
     check_parser(&[clients, extras.encode()], |bytes| {
-        let Ok(extras) = ChunkExtras::decode(&Bytes::copy_from_slice(bytes)) else { return false };
-        assert_eq!(ChunkExtras::decode(&extras.encode()), Ok(extras));
+        let Ok(extras) = SnapshotChunkExtras::decode(&Bytes::copy_from_slice(bytes)) else { return false };
+        assert_eq!(SnapshotChunkExtras::decode(&extras.encode()), Ok(extras));
         true
     });
 }

@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::ProposalTicket;
-use blockraft_driver::gate::{Admission, AppendGate, GateRefusal};
+use blockraft_driver::gate::{AppendGate, GateRefusal, ProposalAdmissionDecision};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use tokio::sync::{mpsc, watch};
 
 use super::{batch_of, put};
-use crate::member::gate::NodeGate;
-use crate::member::inline_pending::InlinePending;
+use crate::member::gate::DataPlaneAppendGate;
+use crate::member::inline_pending::PendingInlineBlocks;
 use crate::member::payload::BlockPayload;
-use crate::payloads::effect::WriteSpace;
+use crate::payloads::effect::WriteSpaceAllowance;
 use crate::payloads::input::StoreFailure;
 use crate::payloads::status::StoreStatus;
-use crate::payloads::{Exchange, ExchangeConfig, ExchangeEffect, ExchangeInput, ProcessIdentity, PutId};
+use crate::payloads::{ExchangeEffect, ExchangeInput, PayloadExchange, PayloadExchangeConfig, ProcessIdentity, PutId};
 
 struct Member {
     id: NodeId,
-    gate: NodeGate,
+    gate: DataPlaneAppendGate,
     effects: mpsc::UnboundedReceiver<ExchangeEffect<BlockPayload>>,
     /// The longest new block that fits outside the reserve.
     space: usize,
@@ -32,15 +32,15 @@ impl Member {
     fn new(id: NodeId) -> Self {
         let incarnation = |id: NodeId| Incarnation::from_bytes([id.0 as u8; 16]);
         let identity = ProcessIdentity { node: id, incarnation: incarnation(id), boot: BootNonce(1) };
-        let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).unwrap();
+        let mut exchange = PayloadExchange::new(identity, PayloadExchangeConfig::for_ticks_of(10)).unwrap();
         exchange
             .step(ExchangeInput::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
         exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
         IDS.into_iter().for_each(|peer| exchange.step(ExchangeInput::PeerConnected { peer }));
         let (sender, effects) = mpsc::unbounded_channel();
         let (status, _) = watch::channel(exchange.status());
-        let inline = Arc::new(InlinePending::new(1_000));
-        let gate = NodeGate::new(exchange, LogIndex::ZERO, inline, sender, status, Arc::default());
+        let inline = Arc::new(PendingInlineBlocks::new(1_000));
+        let gate = DataPlaneAppendGate::new(exchange, LogIndex::ZERO, inline, sender, status, Arc::default());
         Self { id, gate, effects, space: 0, stored: BTreeSet::new(), writes: 0 }
     }
 
@@ -62,7 +62,7 @@ impl Member {
                 ExchangeEffect::Store { payload: BlockPayload(block), space, .. } => {
                     let name = *block.multihash();
                     self.writes += 1;
-                    if space == WriteSpace::Reserve || block.bytes().len() <= self.space {
+                    if space == WriteSpaceAllowance::Reserve || block.bytes().len() <= self.space {
                         self.stored.insert(name);
                     }
                     let result = self.stored.contains(&name).then_some(()).ok_or(StoreFailure::Full);
@@ -111,7 +111,7 @@ fn a_store_is_full_until_the_refused_block_would_fit() {
     assert_eq!(run(&mut members, 1_000, is_full), 1_000);
     assert!(members[0].writes <= 12, "a probe a second, not {}", members[0].writes);
     let small = members[0].gate.admit_proposal(ProposalTicket(1), &batch_of(put(1).1));
-    assert_eq!(small, Admission::Enter, "a shorter block may fit");
+    assert_eq!(small, ProposalAdmissionDecision::Enter, "a shorter block may fit");
 
     let before = members[0].stored.clone();
     members[0].space = 1_000;
@@ -171,8 +171,8 @@ fn small_puts_are_put_off_while_a_full_member_waits_for_news_of_its_peers() {
         run(&mut members, 3, is_full);
         members[0].gate.admit_proposal(ProposalTicket(1), &batch_of(put(1).1))
     };
-    assert!(matches!(after_refusal_at(0), Admission::Refuse(GateRefusal::Later(_))));
-    assert_eq!(after_refusal_at(1), Admission::Refuse(GateRefusal::NoSpace));
+    assert!(matches!(after_refusal_at(0), ProposalAdmissionDecision::Refuse(GateRefusal::Later(_))));
+    assert_eq!(after_refusal_at(1), ProposalAdmissionDecision::Refuse(GateRefusal::NoSpace));
 }
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];

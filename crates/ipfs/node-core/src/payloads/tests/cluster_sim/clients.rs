@@ -5,7 +5,7 @@ use rand::RngExt;
 use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Entry};
-use crate::payloads::{BlockDescriptor, ExchangeInput, ProposalAdmission, ProposalTicket, PutId};
+use crate::payloads::{BlockDescriptor, ExchangeInput, PendingProposalId, ProposalAdmissionDecision, PutId};
 
 impl SimulatedCluster {
     pub(super) fn client_put(&mut self) -> Result<(), String> {
@@ -46,20 +46,20 @@ impl SimulatedCluster {
         if !self.life(node).believes_leader {
             return Ok(());
         }
-        let ticket = ProposalTicket(self.number());
+        let ticket = PendingProposalId(self.number());
         let origin = origin.map(|origin| self.nodes[origin].id);
         match self.life(node).exchange.reserve_proposal(ticket, &[named], origin) {
-            ProposalAdmission::Enter => self.enter_later(node, ticket, vec![named]),
-            ProposalAdmission::Wait => {
+            ProposalAdmissionDecision::Enter => self.enter_later(node, ticket, vec![named]),
+            ProposalAdmissionDecision::Wait => {
                 self.life(node).proposals.insert(ticket, vec![named]);
             }
-            ProposalAdmission::Refuse(_) => {}
+            ProposalAdmissionDecision::Refuse(_) => {}
         }
         self.perform(node)
     }
 
     /// Delays a proposal on its way to the core; meanwhile only the leases protect the payloads.
-    pub(super) fn enter_later(&mut self, node: usize, ticket: ProposalTicket, names: Vec<BlockDescriptor>) {
+    pub(super) fn enter_later(&mut self, node: usize, ticket: PendingProposalId, names: Vec<BlockDescriptor>) {
         let boot = self.nodes[node].boot;
         self.pending.push(Event { node, boot, what: What::Enter(ticket, names) });
     }
@@ -68,7 +68,7 @@ impl SimulatedCluster {
     pub(super) fn enter(
         &mut self,
         node: usize,
-        ticket: ProposalTicket,
+        ticket: PendingProposalId,
         names: Vec<BlockDescriptor>,
     ) -> Result<(), String> {
         if self.life(node).believes_leader {

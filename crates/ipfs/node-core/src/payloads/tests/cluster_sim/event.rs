@@ -4,8 +4,8 @@ use blockraft_blocks::Multihash;
 
 use super::log::Log;
 use crate::payloads::message::ExchangeMessage;
-use crate::payloads::ticket::{CheckTicket, ExportTicket, ServeTicket};
-use crate::payloads::{BlockDescriptor, BulkHeader, ProposalTicket, SnapshotChunk, SnapshotManifest};
+use crate::payloads::ticket::{CatalogQueryId, PeerReadId, SnapshotExportId};
+use crate::payloads::{BlockDescriptor, BulkTransferHeader, PendingProposalId, SnapshotChunk, SnapshotManifest};
 
 #[derive(Clone, Debug)]
 pub(super) struct Event {
@@ -20,11 +20,11 @@ pub(super) enum What {
     Stat(Multihash),
     Delete(Multihash),
     List(Option<Multihash>, usize),
-    Rows(CheckTicket, Vec<Multihash>),
+    Rows(CatalogQueryId, Vec<Multihash>),
     Serve {
         to: usize,
-        serve: ServeTicket,
-        ticket: blockraft_types::RemoteTicket,
+        serve: PeerReadId,
+        ticket: blockraft_types::RemoteRequestId,
         name: Multihash,
     },
     /// A sync of the log, with the log's state at its beginning.
@@ -38,25 +38,25 @@ pub(super) enum What {
     Bulk {
         from: usize,
         link: u64,
-        header: BulkHeader,
+        header: BulkTransferHeader,
         payload: BlockDescriptor,
     },
     Forward {
         from: usize,
         named: BlockDescriptor,
     },
-    OpenExport(ExportTicket),
+    OpenExport(SnapshotExportId),
     SendChunk {
         to: usize,
-        export: ExportTicket,
-        remote: blockraft_types::RemoteTicket,
+        export: SnapshotExportId,
+        remote: blockraft_types::RemoteRequestId,
         after: Option<Multihash>,
         rows_max: usize,
     },
     Chunk {
         from: usize,
         link: u64,
-        export: blockraft_types::RemoteTicket,
+        export: blockraft_types::RemoteRequestId,
         chunk: SnapshotChunk,
     },
     Import(SnapshotChunk),
@@ -66,5 +66,5 @@ pub(super) enum What {
     /// The reset of the durable log to the catalog's applied index.
     Reset(usize),
     Lead(u64, usize),
-    Enter(ProposalTicket, Vec<BlockDescriptor>),
+    Enter(PendingProposalId, Vec<BlockDescriptor>),
 }

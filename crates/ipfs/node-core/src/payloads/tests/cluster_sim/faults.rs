@@ -9,7 +9,7 @@ use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, position};
 use super::node::{Life, incarnation};
-use crate::payloads::{Exchange, ExchangeConfig, ExchangeInput, ProcessIdentity, PutId};
+use crate::payloads::{ExchangeInput, PayloadExchange, PayloadExchangeConfig, ProcessIdentity, PutId};
 
 impl SimulatedCluster {
     pub(super) fn tick_one(&mut self) -> Result<(), String> {
@@ -126,7 +126,7 @@ impl SimulatedCluster {
         let number = self.number();
         self.reconcile(node);
         let membership = Membership::of_voters(self.nodes.iter().map(|node| (node.id, incarnation(node.id))));
-        let config = ExchangeConfig {
+        let config = PayloadExchangeConfig {
             lane_bytes_max: 300,
             puts_max: 12,
             put_bytes_max: 1200,
@@ -172,7 +172,7 @@ impl SimulatedCluster {
         let here = &mut self.nodes[node];
         here.boot = number;
         let identity = ProcessIdentity { node: here.id, incarnation: incarnation(here.id), boot: BootNonce(number) };
-        let mut exchange = Exchange::new(identity, config).expect("the world's bounds fit together");
+        let mut exchange = PayloadExchange::new(identity, config).expect("the world's bounds fit together");
         exchange.step(ExchangeInput::Membership { membership });
         let mut backlog = VecDeque::new();
         for (index, entry) in here.log.after(here.log.base) {

@@ -8,7 +8,7 @@ use super::SimulatedCluster;
 use super::log::{Command, Entry, Log};
 use super::node::{Catalog, Node};
 use crate::payloads::message::ExchangeMessage;
-use crate::payloads::status::{SnapshotImportStatus, SweepStatus};
+use crate::payloads::status::{OrphanSweepStatus, SnapshotImportStatus};
 
 impl SimulatedCluster {
     pub(super) fn check(&self) -> Result<(), String> {
@@ -63,7 +63,9 @@ impl SimulatedCluster {
 
     pub(super) fn check_message(&self, node: usize, message: &ExchangeMessage) -> Result<(), String> {
         match message {
-            ExchangeMessage::Receipt(receipt) if receipt.verdict == crate::payloads::message::PushVerdict::Durable => {
+            ExchangeMessage::Receipt(receipt)
+                if receipt.verdict == crate::payloads::message::PayloadPushResult::Durable =>
+            {
                 let held = self.nodes[node].store.contains_key(&receipt.name);
                 let id = self.nodes[node].id;
                 if held { Ok(()) } else { Err(format!("{id} gave a receipt for {} that it hasn't", receipt.name)) }
@@ -91,7 +93,7 @@ impl SimulatedCluster {
                 ("staged blocks", status.staged_blocks as u64),
                 ("reclaims", status.reclaims as u64),
                 ("bytes in lanes", status.lanes.iter().map(|lane| lane.bytes).sum()),
-                ("sweeps", u64::from(status.sweep != SweepStatus::Done)),
+                ("sweeps", u64::from(status.sweep != OrphanSweepStatus::Done)),
             ];
             if let Some((what, count)) = open.into_iter().find(|(_, count)| *count > 0) {
                 return Err(format!("{id} at rest still has {count} {what}: {status:?}"));

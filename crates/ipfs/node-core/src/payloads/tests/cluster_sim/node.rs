@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{Incarnation, LogIndex, NodeId, Position};
 
 use super::log::Log;
-use crate::payloads::ticket::ExportTicket;
-use crate::payloads::{BlockDescriptor, Exchange, ProposalTicket, PutId};
+use crate::payloads::ticket::SnapshotExportId;
+use crate::payloads::{BlockDescriptor, PayloadExchange, PendingProposalId, PutId};
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -22,19 +22,19 @@ pub(super) struct Node {
 /// The state lost in a power cut.
 #[derive(Debug)]
 pub(super) struct Life {
-    pub(super) exchange: Exchange<BlockDescriptor>,
+    pub(super) exchange: PayloadExchange<BlockDescriptor>,
     pub(super) log: Log,
     pub(super) catalog: Catalog,
     pub(super) believes_leader: bool,
     /// Positions offered to the gate since the last complete drop.
     pub(super) offered: Vec<Position>,
     pub(super) puts: BTreeMap<PutId, (BlockDescriptor, u64)>,
-    pub(super) proposals: BTreeMap<ProposalTicket, Vec<BlockDescriptor>>,
+    pub(super) proposals: BTreeMap<PendingProposalId, Vec<BlockDescriptor>>,
     /// Inlined bodies to be reported again after a start; `None` after the replay.
     pub(super) backlog: Option<VecDeque<(LogIndex, BlockDescriptor)>>,
     pub(super) ticks: u64,
     /// Open snapshot exports.
-    pub(super) exports: BTreeMap<ExportTicket, Rows>,
+    pub(super) exports: BTreeMap<SnapshotExportId, Rows>,
 }
 
 /// Names and lengths.

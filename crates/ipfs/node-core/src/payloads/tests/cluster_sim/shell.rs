@@ -7,9 +7,9 @@ use rand::RngExt;
 use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::node::{Catalog, index_of};
-use crate::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
+use crate::payloads::input::{PeerReadOutcome, PushOutcome, StoreFailure};
 use crate::payloads::message::ExchangeMessage;
-use crate::payloads::{BlockDescriptor, BulkHeader, ExchangeEffect, ExchangeInput, PutId};
+use crate::payloads::{BlockDescriptor, BulkTransferHeader, ExchangeEffect, ExchangeInput, PutId};
 
 impl SimulatedCluster {
     pub(super) fn step(&mut self, node: usize, input: ExchangeInput<BlockDescriptor>) -> Result<(), String> {
@@ -31,7 +31,7 @@ impl SimulatedCluster {
                 }
                 ExchangeEffect::Send { to, message } => {
                     self.check_message(node, &message)?;
-                    if matches!(message, ExchangeMessage::Receipt(receipt) if receipt.verdict != crate::payloads::message::PushVerdict::Durable)
+                    if matches!(message, ExchangeMessage::Receipt(receipt) if receipt.verdict != crate::payloads::message::PayloadPushResult::Durable)
                     {
                         self.coverage.refused_pushes += 1;
                     }
@@ -39,7 +39,7 @@ impl SimulatedCluster {
                     continue;
                 }
                 ExchangeEffect::Push { to, ticket, payload } => {
-                    let header = BulkHeader::Push { ticket, name: payload.name };
+                    let header = BulkTransferHeader::Push { ticket, name: payload.name };
                     self.send(node, index_of(to), |from, link| What::Bulk { from, link, header, payload });
                     continue;
                 }
@@ -151,9 +151,9 @@ impl SimulatedCluster {
             }
             What::Serve { to, serve, ticket, name } => {
                 let held = self.nodes[node].store.get(&name).map(|length| BlockDescriptor { name, length: *length });
-                let outcome = if held.is_some() { ServeOutcome::Sent } else { ServeOutcome::Absent };
+                let outcome = if held.is_some() { PeerReadOutcome::Sent } else { PeerReadOutcome::Absent };
                 if let Some(payload) = held.filter(|_| !self.unlucky(0.1)) {
-                    let header = BulkHeader::Fetched { ticket, name };
+                    let header = BulkTransferHeader::Fetched { ticket, name };
                     self.send(node, to, |from, link| What::Bulk { from, link, header, payload });
                 }
                 self.step(node, ExchangeInput::Served { ticket: serve, outcome })
@@ -209,14 +209,14 @@ impl SimulatedCluster {
         &mut self,
         node: usize,
         (from, link): (usize, u64),
-        header: BulkHeader,
+        header: BulkTransferHeader,
         payload: BlockDescriptor,
     ) -> Result<(), String> {
         if !self.is_link(from, node, link) {
             return Ok(());
         }
         let is_lost = self.unlucky(0.05);
-        if let BulkHeader::Push { ticket, .. } = header {
+        if let BulkTransferHeader::Push { ticket, .. } = header {
             let outcome = if is_lost { PushOutcome::Failed } else { PushOutcome::Sent };
             let to = self.nodes[node].id;
             self.step(from, ExchangeInput::PushEnded { to, ticket, outcome })?;
@@ -224,7 +224,7 @@ impl SimulatedCluster {
         if is_lost {
             return Ok(());
         }
-        self.coverage.fetched += u64::from(matches!(header, BulkHeader::Fetched { .. }));
+        self.coverage.fetched += u64::from(matches!(header, BulkTransferHeader::Fetched { .. }));
         let from = self.nodes[from].id;
         self.step(node, ExchangeInput::Arrived { from, header, payload })
     }

@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ChainDigest, LogIndex, Membership, RemoteTicket};
+use blockraft_types::{ChainDigest, LogIndex, Membership, RemoteRequestId};
 use bytes::Bytes;
 
 use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Log, position};
 use super::node::{Catalog, Rows};
-use crate::payloads::ticket::ExportTicket;
+use crate::payloads::ticket::SnapshotExportId;
 use crate::payloads::{
-    BlockDescriptor, ExchangeInput, ManifestRow, MoreRows, SealOutcome, SnapshotChunk, SnapshotManifest,
+    BlockDescriptor, ChunkContinuation, ExchangeInput, ManifestRow, SnapshotChunk, SnapshotManifest,
+    SnapshotSealOutcome,
 };
 
 impl SimulatedCluster {
@@ -43,7 +44,7 @@ impl SimulatedCluster {
         rows
     }
 
-    pub(super) fn open_export(&mut self, node: usize, export: ExportTicket) -> Result<(), String> {
+    pub(super) fn open_export(&mut self, node: usize, export: SnapshotExportId) -> Result<(), String> {
         let catalog = self.life(node).catalog.clone();
         let manifest = self.manifest(&catalog);
         self.life(node).exports.insert(export, catalog.rows);
@@ -66,7 +67,7 @@ impl SimulatedCluster {
         &mut self,
         node: usize,
         to: usize,
-        (export, remote): (ExportTicket, RemoteTicket),
+        (export, remote): (SnapshotExportId, RemoteRequestId),
         after: Option<Multihash>,
         rows_max: usize,
     ) -> Result<(), String> {
@@ -78,7 +79,7 @@ impl SimulatedCluster {
                 block_refs: Bytes::new(),
             };
             let mut rows: Vec<ManifestRow> = behind.map(row).take(rows_max + 1).collect();
-            let rest = if rows.len() > rows_max { MoreRows::More } else { MoreRows::Nothing };
+            let rest = if rows.len() > rows_max { ChunkContinuation::More } else { ChunkContinuation::Nothing };
             rows.truncate(rows_max);
             let chunk = SnapshotChunk { after, rows, rest, clients: Bytes::new() };
             self.send(node, to, |from, link| What::Chunk { from, link, export: remote, chunk });
@@ -93,7 +94,8 @@ impl SimulatedCluster {
         }
         let last = chunk.rows.last().map(|row| row.named.name);
         let is_before = |name: &Multihash| chunk.after.is_some_and(|after| *name <= after);
-        let is_behind = |name: &Multihash| chunk.rest == MoreRows::More && last.is_some_and(|last| last < *name);
+        let is_behind =
+            |name: &Multihash| chunk.rest == ChunkContinuation::More && last.is_some_and(|last| last < *name);
         let beside = &mut self.life(node).catalog.beside;
         beside.retain(|name, _| is_before(name) || is_behind(name));
         beside.extend(chunk.rows.iter().map(|row| (row.named.name, row.named.length)));
@@ -103,7 +105,7 @@ impl SimulatedCluster {
     pub(super) fn seal(&mut self, node: usize, manifest: &SnapshotManifest) -> Result<(), String> {
         let catalog = self.life(node).catalog.clone();
         let is_whole = catalog.beside.len() as u64 == manifest.blocks;
-        let outcome = if is_whole { SealOutcome::Whole } else { SealOutcome::Broken };
+        let outcome = if is_whole { SnapshotSealOutcome::Whole } else { SnapshotSealOutcome::Broken };
         self.nodes[node].catalog = catalog;
         self.step(node, ExchangeInput::ImportSealed { outcome })
     }

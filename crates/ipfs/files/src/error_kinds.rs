@@ -8,7 +8,7 @@ use blockraft_blocks::error_kind::ErrorKind::{
 use blockraft_blocks::internal::causes;
 use blockraft_blocks::{ReadError, WriteError, error_kinds};
 
-use crate::access::{AccessError, DamagedBlock};
+use crate::access::{BlockAccessError, DamagedBlock};
 use crate::add::AddError;
 use crate::cat::CatError;
 use crate::dag::path::ResolveError;
@@ -18,10 +18,10 @@ use crate::import::ImportError;
 use crate::list::ListError;
 use crate::mfs::error::MfsError;
 use crate::mfs::path::ParseMfsPathError;
-use crate::missing::MissingError;
-use crate::resolve::{OpenError, ResolvePathError};
+use crate::missing::MissingBlockSearchError;
+use crate::resolve::{OpenRootError, ResolvePathError};
 use crate::tree::outline::TreeError;
-use crate::walk::VisitError;
+use crate::walk::DagVisitError;
 
 /// The kind of `error`, if it is an error of this crate or of a block store. Doesn't look for it among the causes.
 pub fn known_kind(error: &(dyn Error + 'static)) -> Option<ErrorKind> {
@@ -44,7 +44,7 @@ fn kind_of_cause(cause: &(dyn Error + 'static)) -> ErrorKind {
 }
 
 error_kinds! {
-    AccessError {
+    BlockAccessError {
         Self { source, .. } => kind_of_cause(source),
     }
     AbsentBlock {
@@ -87,11 +87,11 @@ error_kinds! {
         Self::Fetch(error) => error.kind(),
         Self::Directory(_) => Invalid,
     }
-    MissingError {
+    MissingBlockSearchError {
         Self::Access(error) => error.kind(),
         Self::Links { .. } | Self::TooLarge { .. } => Invalid,
     }
-    OpenError {
+    OpenRootError {
         Self::Fetch(error) => error.kind(),
         Self::Node(_) | Self::Kind { .. } => Invalid,
     }
@@ -106,7 +106,7 @@ error_kinds! {
     TreeError {
         Self::Name(_) | Self::FileAndDirectory { .. } | Self::Duplicate { .. } | Self::Directory(_) => Invalid,
     }
-    VisitError {
+    DagVisitError {
         Self::Access(error) => error.kind(),
         Self::Walk(_) => Invalid,
         Self::Record(_) => Failed,
@@ -150,14 +150,14 @@ mod tests {
     use blockraft_blocks::WriteError;
     use blockraft_blocks::error_kind::ErrorKind;
 
-    use crate::access::AccessError;
+    use crate::access::BlockAccessError;
     use crate::add::AddError;
 
     #[test]
     fn a_full_store_is_told_apart_from_an_unknown_access_failure() {
-        let full = AccessError::new("putting blocks", WriteError::Full { free_bytes: 0, reserve_bytes: 1 });
+        let full = BlockAccessError::new("putting blocks", WriteError::Full { free_bytes: 0, reserve_bytes: 1 });
         assert_eq!(AddError::from(full).kind(), ErrorKind::StorageFull);
-        let foreign = AccessError::new("putting blocks", io::Error::other("not enough disk space"));
+        let foreign = BlockAccessError::new("putting blocks", io::Error::other("not enough disk space"));
         assert_eq!(AddError::from(foreign).kind(), ErrorKind::Access);
     }
 }
