@@ -95,7 +95,7 @@ mod tests {
         let lines = [
             r#"{"event":"started","bytes":7}"#,
             r#"{"event":"gap","client":null,"from_unix_ms":5,"ms":120}"#,
-            r#"{"event":"judged","done":1,"refused":0,"unknown":0,"blocks":1,"faults":{"lost":1},"findings":[{}],"undecided":0}"#,
+            r#"{"event":"checked","done":1,"refused":0,"unknown":0,"blocks":1,"faults":{"lost":1},"findings":[{}],"undecided":0}"#,
             r#"{"event":"node","node":2,"role":null,"term":0,"leader":null,"applied":0,"blocks":0}"#,
         ];
         let events: Vec<Event> = lines.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
