@@ -17,7 +17,7 @@ pub(crate) fn in_words(days_left: i64) -> String {
 /// Advice for a failed connection if the client and a node have different authorities.
 pub(crate) fn problem_with_authority(error: &ConnectError) -> Option<String> {
     let ConnectError::Unreachable { source, .. } = error else { return None };
-    let is_foreign = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_of_another_authority());
+    let is_foreign = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_untrusted());
     source.members.iter().any(|member| is_foreign(&member.failure)).then(|| {
         "the client credentials belong to another cluster, or are older than the cluster's secret or CA: copy a \
          current client directory from a member, or see `blockraft client renew --help`"
@@ -34,7 +34,7 @@ pub(crate) fn problem_with_time(error: &ConnectError) -> Option<String> {
         ConnectError::Unreachable { source, .. } => source,
         _ => return None,
     };
-    let of_another_time = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_of_another_time());
+    let of_another_time = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_certificate_outdated());
     let nodes = source.members.iter().filter(|member| of_another_time(&member.failure));
     let nodes: Vec<String> = nodes.map(|member| member.node.to_string()).collect();
     (!nodes.is_empty()).then(|| {

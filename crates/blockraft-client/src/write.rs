@@ -44,7 +44,7 @@ impl MemberPool {
             match self.ask(&operation(request_id), RequestKind::Repeatable, attempts).await {
                 // After an earlier attempt with an unknown outcome, the error would be `Unknown`.
                 Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
-                    self.forget(&session).await
+                    self.forget(&session).await;
                 }
                 Ok(response) => {
                     begun.mark_responded(request_id);

@@ -190,7 +190,7 @@ fn open_watched(
 ) -> Result<TableAndLog, anyhow::Error> {
     let table = open_table(directory, files, limits).inspect_err(|error| match error.downcast_ref() {
         Some(TableError::Missing { .. } | TableError::Foreign { .. } | TableError::VersionRecordDamaged { .. }) => {
-            health.condemn();
+            health.mark_damaged();
         }
         Some(TableError::Damaged { source, .. } | TableError::Failed { source, .. }) => {
             health.note(&source.clone().into());
@@ -208,7 +208,7 @@ fn open_watched(
     // With a truncated manifest, RocksDB opens an earlier state without an error.
     let anchor = log.load(config.group)?.map(|log| log.anchor.position);
     if let Some(anchor) = anchor.filter(|anchor| applied.index < anchor.index) {
-        health.condemn();
+        health.mark_damaged();
         return Err(RestoreFailure::Gap { applied, anchor }.into());
     }
     Ok((table, log))

@@ -103,7 +103,7 @@ impl Raft {
             Input::Message { .. } => {}
             Input::Propose { ticket, bodies } => self.propose(ticket, &bodies),
             Input::ChangeMembership { ticket, change } => {
-                self.change_members(ticket, MembershipChangeRequest::Change(&change))
+                self.change_members(ticket, MembershipChangeRequest::Change(&change));
             }
             Input::Read { ticket } => match &mut self.role {
                 RoleState::Leader(leader) => leader.read(&mut self.member, ticket),

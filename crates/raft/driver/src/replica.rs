@@ -192,7 +192,7 @@ impl<G: AppendGate> Replica<G> {
             ReplicaEvent::Undelivered { to } => self.raft.step(Input::Unreachable { peer: to }),
             ReplicaEvent::Propose { ticket, term, body } => self.propose(ticket, term, body),
             ReplicaEvent::ChangeMembership { ticket, change } => {
-                self.raft.step(Input::ChangeMembership { ticket, change })
+                self.raft.step(Input::ChangeMembership { ticket, change });
             }
             ReplicaEvent::Read { ticket } => self.raft.step(Input::Read { ticket }),
             ReplicaEvent::TransferLeadership { to } => self.raft.step(Input::TransferLeadership { to }),

@@ -201,8 +201,8 @@ impl<A: App> OpenedStorage<A> {
     /// operator can do.
     fn veto(&self, origin: &GroupOrigin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
         let member = NewMemberInfo { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
-        if let Some(objection) = self.objection_of_store(&member)? {
-            return Ok(Some(objection));
+        if let Some(reason) = self.refusal_by_store(&member)? {
+            return Ok(Some(reason));
         }
         let veto = if origin.backup.is_some() {
             None
@@ -225,13 +225,13 @@ impl<A: App> OpenedStorage<A> {
     fn check_store_for(&self, genesis: &Membership) -> Result<(), Error> {
         let group = Some(group_name(genesis).map_err(failed("computing the group's name"))?);
         let member = NewMemberInfo { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
-        let Some(objection) = self.objection_of_store(&member)? else { return Ok(()) };
-        Err(ErrorKind::Invalid.saying(format_args!("{} can't join its group: {objection}", self.files)))
+        let Some(reason) = self.refusal_by_store(&member)? else { return Ok(()) };
+        Err(ErrorKind::Invalid.saying(format_args!("{} can't join its group: {reason}", self.files)))
     }
 
-    fn objection_of_store(&self, member: &NewMemberInfo) -> Result<Option<String>, Error> {
+    fn refusal_by_store(&self, member: &NewMemberInfo) -> Result<Option<String>, Error> {
         let Some(store) = &self.store else { return Ok(None) };
-        store.objection(member).map_err(failed(format!("opening the block store of {}", self.files)))
+        store.refusal_reason(member).map_err(failed(format!("opening the block store of {}", self.files)))
     }
 
     /// Applies the options to a storage with a group.

@@ -24,7 +24,7 @@ pub(super) fn of_event(name: &str) -> Option<CoveragePoint> {
         "fetched_group" => CoveragePoint::Fetched,
         "held_commit_notice" => CoveragePoint::NoticeHeld,
         "proposal_overwritten" => CoveragePoint::Overwritten,
-        "range_read" => CoveragePoint::LogReadId,
+        "range_read" => CoveragePoint::RangeRead,
         "read_became_stale" => CoveragePoint::Doubted,
         "read_without_round" => CoveragePoint::ReadWithoutRound,
         "repair_done" => CoveragePoint::Repaired,

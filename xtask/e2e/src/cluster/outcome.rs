@@ -160,10 +160,10 @@ impl Outcome {
         }
         match &self.verdict {
             Some(verdict) if verdict.is_clean() => {
-                line("judged", format!("{} blocks, every answer explained", number_format::count(verdict.blocks)));
+                line("checked", format!("{} blocks, every response explained", number_format::count(verdict.blocks)));
             }
             Some(verdict) => {
-                line("judged", format!("{:?}, {} undecided", verdict.faults, verdict.undecided));
+                line("checked", format!("{:?}, {} undecided", verdict.faults, verdict.undecided));
                 for finding in &verdict.findings {
                     line("", format!("{}: {} ({})", finding["fault"], finding["what"], finding["key"]));
                 }

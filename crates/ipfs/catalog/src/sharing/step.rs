@@ -115,7 +115,7 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
                     self.store.remove_from_frontier(&self.id, frontier, PinFrontierPart::Lacking, &dag_node);
                 }
                 (false, PinFrontierPart::Ahead) => {
-                    self.store.want(&self.id, frontier, PinFrontierPart::Lacking, &dag_node)
+                    self.store.want(&self.id, frontier, PinFrontierPart::Lacking, &dag_node);
                 }
                 _ => {}
             }

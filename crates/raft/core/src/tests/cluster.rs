@@ -574,10 +574,10 @@ impl Cluster {
         match &message {
             Message::RequestVote(request) => match request.ballot {
                 ElectionPhase::PreVote => {
-                    assert!(term_is_durable(Term(request.term.0 - 1)), "{id:?} named a term too early")
+                    assert!(term_is_durable(Term(request.term.0 - 1)), "{id:?} named a term too early");
                 }
                 ElectionPhase::Vote => {
-                    assert!(voted_for(request.term, id), "{id:?} campaigned before its vote was durable")
+                    assert!(voted_for(request.term, id), "{id:?} campaigned before its vote was durable");
                 }
             },
             Message::RequestVoteReply(reply) => match (reply.ballot, reply.verdict) {

@@ -21,7 +21,7 @@ pub(super) fn trace_alarm(alarm: &DriverAlarm, own: MemberHealthReport, strands_
             warn!(target: TARGET, peer = to.0, first = first.0, what, "unreadable_range");
         }
         DriverAlarm::UnreadableEntry { index, what } => {
-            warn!(target: TARGET, index = index.0, what, "unreadable_entry")
+            warn!(target: TARGET, index = index.0, what, "unreadable_entry");
         }
         DriverAlarm::ForeignBody { from, position } => error!(target: TARGET, peer = from.0, %position, "foreign_body"),
         DriverAlarm::UnstoredMembership { index } => {

@@ -66,7 +66,7 @@ fn mutated_snapshots_restore_only_valid_cids_and_intact_blocks() {
 type ByMultihash = BlockStoreReplica<Arc<dyn BlockStore>>;
 
 fn replica(numbers: [u32; 2]) -> (Arc<ByMultihash>, Vec<Key>) {
-    let replica = ByMultihash::new(Arc::new(MemoryStore::new()), true);
+    let replica = ByMultihash::durable(Arc::new(MemoryStore::new()));
     replica.apply(numbers.map(block).map(Command::Put).into_iter()).unwrap();
     (replica, numbers.map(|number| Key::new(hash(number).as_bytes())).into())
 }

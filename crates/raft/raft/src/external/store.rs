@@ -25,7 +25,7 @@ pub trait ExternalStore: Send + Sync + 'static {
     ///
     /// # Errors
     /// The store failed. The member doesn't start.
-    fn objection(&self, member: &NewMemberInfo) -> io::Result<Option<String>>;
+    fn refusal_reason(&self, member: &NewMemberInfo) -> io::Result<Option<String>>;
 
     /// Ties the store to the member, before any state is restored or applied. May block.
     ///

@@ -118,7 +118,7 @@ impl Workload for Clients {
             outcome.violations.extend(unknowns::unexplained(&records.writes, &outcome.outages, stage.members.count()));
         }
         match checked {
-            Ok(summary) => outcome.model.push(("judged", summary)),
+            Ok(summary) => outcome.model.push(("checked", summary)),
             Err(error) => outcome.violations.push(format!("{error:#}")),
         }
         Ok(())

@@ -25,7 +25,7 @@ async fn every_line_of_the_table_holds() {
             match rule.support {
                 OptionSupportLevel::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
                 OptionSupportLevel::Inert | OptionSupportLevel::Ignored => {
-                    assert_eq!(seen, Some(0), "{command}?{option}")
+                    assert_eq!(seen, Some(0), "{command}?{option}");
                 }
                 OptionSupportLevel::Refused(_) => {
                     let refusal = served.post(&format!("{command}?{option}")).await.failure();
